@@ -1,7 +1,7 @@
 // The frame: which screen an address shows, the keys, and what all screens know of the daemon.
 import { html, render, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
 import { Daemon, usePaused, usePolled } from './api.js';
-import { Dialog, Refused, go } from './parts.js';
+import { Dialog, Refused, go, here } from './parts.js';
 
 // the first that fits; "*" is a name
 const SCREENS = [
@@ -23,14 +23,14 @@ const SCREENS = [
 
 /** "#/topics/a%2Fb?find=x": the path is split first and decoded afterwards. */
 function readAddress() {
-  const [path, query = ''] = location.hash.replace(/^#?\/?/, '').split(/\?(.*)/s);
+  const { path, values } = here();
   const parts = path.split('/');
   const screen = SCREENS.find(([pattern]) => {
     const wanted = pattern.split('/');
     return wanted.length === parts.length && wanted.every((part, i) => part === '*' || part === parts[i]);
   });
   const names = screen ? parts.filter((_, i) => screen[0].split('/')[i] === '*').map(decode) : [];
-  return { path, screen, names, values: Object.fromEntries(new URLSearchParams(query)) };
+  return { path, screen, names, values };
 }
 
 function decode(text) {
@@ -127,8 +127,8 @@ function App() {
   useLayoutEffect(() => {
     if (!shown) return;
     for (const a of document.querySelectorAll('header.top nav a')) {
-      const here = a.hash.slice(2) === shown.path.split('/')[0];
-      if (here) a.setAttribute('aria-current', 'page');
+      const current = a.hash.slice(2) === shown.path.split('/')[0];
+      if (current) a.setAttribute('aria-current', 'page');
       else a.removeAttribute('aria-current');
     }
     // who listens to the page hears where they are; not at the start, and not while they type into a filter

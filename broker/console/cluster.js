@@ -1,7 +1,7 @@
 // The brokers of a cluster, and which partitions lack a leader or replicas.
 import { html } from './preact.js';
 import { query, usePolled } from './api.js';
-import { Badge, Empty, Find, Heading, Loaded, Pages, Table, go, link } from './parts.js';
+import { Badge, Empty, Find, Heading, Loaded, Pages, Table, link } from './parts.js';
 import { lacking, why } from './replicas.js';
 import { NONE, ago, bytes, count, plural } from './text.js';
 
@@ -36,7 +36,7 @@ function Troubled({ values, node }) {
     partitions.length || find || after
       ? html`
           <h2>Partitions to watch</h2>
-          <div class="tools"><${Find} label="Find a topic" value=${find} onFind=${(text) => go(to({ find: text, after: null }), true)} /></div>
+          <div class="tools"><${Find} label="Find a topic" value=${find} /></div>
           ${partitions.length > 0 && html`<${Table} caption="Partitions to watch" columns=${TROUBLED} rows=${partitions} id=${(p) => `${p.topic} ${p.partition}`} />`}
           <${Pages} what=${plural(total, 'partition')} next=${next} after=${after} to=${to} />
           <p class="dim">Only a leader knows how far others are, and since when: here those of broker ${node} are told.</p>`

@@ -1,7 +1,7 @@
 // Consumer groups by how far they are behind.
 import { html } from './preact.js';
 import { query, usePolled } from './api.js';
-import { Badge, Empty, Find, Heading, Loaded, Pages, Table, go, link } from './parts.js';
+import { Badge, Empty, Find, Heading, Loaded, Pages, Table, link, refine } from './parts.js';
 import { count, plural, span } from './text.js';
 
 const KINDS = { stalled: 'bad', stopped: 'warn', behind: 'warn', 'keeping up': 'ok' };
@@ -27,10 +27,10 @@ export function Groups({ values }) {
   const to = (changes) => link(['groups'], { ...values, ...changes });
   return html`
     <${Heading}>Groups<//>
-    <div class="tools"><${Find} label="Find a group" value=${find} onFind=${(text) => go(to({ find: text, after: null }), true)} /></div>
+    <div class="tools"><${Find} label="Find a group" value=${find} /></div>
     <${Loaded} from=${polled}>${({ groups, total, next }) =>
       groups.length > 0
-        ? html`<${Table} caption="Groups" columns=${COLUMNS} rows=${groups} id=${(g) => g.group} sort=${sort} onSort=${(name) => go(to({ sort: name, after: null }), true)} />
+        ? html`<${Table} caption="Groups" columns=${COLUMNS} rows=${groups} id=${(g) => g.group} sort=${sort} onSort=${(name) => refine({ sort: name })} />
             <${Pages} what=${plural(total, 'group')} next=${next} after=${after} to=${to} />`
         : html`<${Empty} command=${!find && !after && 'penstock consume orders -G billing'}>${find || after ? 'No group matches.' : 'No group has committed yet.'}<//>`}<//>
   `;

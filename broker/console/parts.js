@@ -6,10 +6,21 @@ import { ago, hexWords, readFramed, time } from './text.js';
 /** "#/topics/a%2Fb?find=x" */
 export const link = (path, values = {}) => `#/${path.map(encodeURIComponent).join('/')}${query(values)}`;
 
-/** Another view; `replaces`: going back skips this one. */
-export function go(to, replaces = false) {
-  if (replaces) location.replace(to);
-  else location.hash = to;
+/** Another view. */
+export function go(to) {
+  location.hash = to;
+}
+
+/** The address as it is now, which may be ahead of what is drawn.  The path is not decoded. */
+export function here() {
+  const [path, values = ''] = location.hash.replace(/^#?\/?/, '').split(/\?(.*)/s);
+  return { path, values: Object.fromEntries(new URLSearchParams(values)) };
+}
+
+/** The first page of this view, filtered or sorted in another way; going back skips the old one. */
+export function refine(changes) {
+  const { path, values } = here();
+  location.replace(`#/${path}${query({ ...values, ...changes, after: null })}`);
 }
 
 /** The page's heading, and the window's title. */
@@ -84,28 +95,31 @@ export const Pages = ({ what, next, after, to }) => html`<div class="pages">
   ${next && html`<a href=${to({ after: next })} rel="next">Next</a>`}
 </div>`;
 
-/** Looks for names while one types. */
-export function Find({ label, value, onFind }) {
+/** Looks for names while one types: `find` of the address. */
+export function Find({ label, value }) {
   const [text, setText] = useState(value ?? '');
   const input = useRef(null);
   const timer = useRef(0);
-  useEffect(() => () => clearTimeout(timer.current), []);
-  useEffect(() => {
+  useLayoutEffect(() => {
     // what is being typed is newer than what was looked for
     if (document.activeElement !== input.current) setText(value ?? '');
   }, [value]);
   const type = (event) => {
     const typed = event.target.value;
+    const { path } = here();
     setText(typed);
     clearTimeout(timer.current);
-    timer.current = setTimeout(() => onFind(typed.trim()), 200);
+    timer.current = setTimeout(() => here().path === path && refine({ find: typed.trim() }), 200);
   };
   return html`<input ref=${input} type="search" data-find aria-label=${label} placeholder=${label} value=${text} onInput=${type} />`;
 }
 
 export const Field = ({ label, hint, children }) => html`<label class="field"><span>${label}</span>${children}${hint && html`<small>${hint}</small>`}</label>`;
 
-/** A dialogue; the focus goes back to where it came from when it closes. */
+/** A dialogue; the focus goes back to where it came from when it closes.
+ *
+ * Browsers send `close` a frame late, when the next dialogue may be open: so Escape is taken from `cancel`, which comes at
+ * once, and `close` counts only while this one is in the page. */
 export function Dialog({ title, onClose, children }) {
   const element = useRef(null);
   useLayoutEffect(() => {
@@ -114,7 +128,7 @@ export function Dialog({ title, onClose, children }) {
     dialog.querySelector('form :is(input, select, textarea, button)')?.focus();
     return () => dialog.close();
   }, []);
-  return html`<dialog ref=${element} aria-label=${title} onClose=${onClose}>
+  return html`<dialog ref=${element} aria-label=${title} onCancel=${onClose} onClose=${(event) => event.target.isConnected && onClose()}>
     <header><h2>${title}</h2><button type="button" class="plain" aria-label="Close" onClick=${onClose}>✕</button></header>
     ${children}
   </dialog>`;

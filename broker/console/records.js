@@ -1,5 +1,5 @@
 // A topic's records: the newest first, or what a search finds.
-import { html, useCallback, useEffect, useRef, useState } from './preact.js';
+import { html, useCallback, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
 import { api, query, readLines, useDaemon, usePolled } from './api.js';
 import { Empty, Field, Preview, Refused, Table, TopicHead, go, link } from './parts.js';
 import { ago, bytes, count, plural, time } from './text.js';
@@ -115,7 +115,7 @@ const RARE = ['partition', 'header', 'match', 'path', 'equals'];
 function Search({ topic, values, runs, stop, again }) {
   const [form, setForm] = useState(readForm(values));
   const shown = JSON.stringify(values);
-  useEffect(() => setForm(readForm(values)), [shown]);
+  useLayoutEffect(() => setForm(readForm(values)), [shown]); // a frame later it would wipe what was typed since
   const set = (name) => (event) => {
     const { value } = event.target; // the event is over when the state is made
     setForm((old) => ({ ...old, [name]: value }));

@@ -1,7 +1,7 @@
 // Settings of the broker and of topics: what they are, where from, and changing one.
 import { html, useState } from './preact.js';
 import { send, useDaemon, usePolled } from './api.js';
-import { Badge, Dialog, Field, Find, Heading, Loaded, Refused, Table, go, link, useAction } from './parts.js';
+import { Badge, Dialog, Field, Find, Heading, Loaded, Refused, Table, refine, useAction } from './parts.js';
 import { count, meaning, plural } from './text.js';
 
 const shown = (value) => (value === '' || value == null ? html`<${Badge}>empty<//>` : html`<code>${value}</code>`);
@@ -65,15 +65,15 @@ const columns = (changes) => [
   { title: 'Changes', less: 1, cell: (s) => (s.read_only || s.dynamic === false ? html`<span class="dim">at a restart</span>` : 'at once') },
 ];
 
-export function Settings({ path, find, only, onFind, onOnly }) {
+export function Settings({ path, values: { find, only } }) {
   const { can_write } = useDaemon();
   const polled = usePolled(path, false);
   const [changed, setChanged] = useState(null);
   const close = () => setChanged(null);
   return html`
     <div class="tools">
-      <${Find} label="Find a setting" value=${find} onFind=${onFind} />
-      <label class="check"><input type="checkbox" checked=${!!only} onChange=${(e) => onOnly(e.target.checked)} /> Only what differs from the defaults</label>
+      <${Find} label="Find a setting" value=${find} />
+      <label class="check"><input type="checkbox" checked=${!!only} onChange=${(e) => refine({ only: e.target.checked })} /> Only what differs from the defaults</label>
     </div>
     <${Loaded} from=${polled}>${({ settings }) => {
       const word = (find ?? '').toLowerCase();
@@ -90,15 +90,7 @@ export function Settings({ path, find, only, onFind, onOnly }) {
   `;
 }
 
-/** The properties with which a view's address keeps what is looked for. */
-export const inAddress = (path, values) => ({
-  find: values.find,
-  only: values.only,
-  onFind: (find) => go(link(path, { ...values, find }), true),
-  onOnly: (only) => go(link(path, { ...values, only }), true),
-});
-
 export const BrokerSettings = ({ values }) => html`
   <${Heading}>Broker settings<//>
-  <${Settings} path="settings" ...${inAddress(['settings'], values)} />
+  <${Settings} path="settings" values=${values} />
 `;

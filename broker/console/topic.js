@@ -3,7 +3,7 @@ import { html, useState } from './preact.js';
 import { api, query, send, useDaemon, usePolled } from './api.js';
 import { Badge, Confirm, Dialog, Field, Loaded, Pages, Refused, Table, TopicHead, go, link, useAction } from './parts.js';
 import { Replicas } from './replicas.js';
-import { Settings, inAddress } from './settings.js';
+import { Settings } from './settings.js';
 import { ago, bytes, count, plural, span } from './text.js';
 
 const columns = (alone) => [
@@ -118,7 +118,7 @@ export function TopicSettings({ names: [topic], values }) {
   };
   return html`
     <${TopicHead} topic=${topic} tab="Settings" actions=${can_write && html`<button type="button" class="danger" onClick=${() => setDeletes(true)}>Delete topic…</button>`} />
-    <${Settings} path=${api`topics/${topic}/settings`} ...${inAddress(['topics', topic, 'settings'], values)} />
+    <${Settings} path=${api`topics/${topic}/settings`} values=${values} />
     ${deletes && html`<${Confirm} title="Delete topic" button="Delete" word=${topic} act=${remove} onClose=${() => setDeletes(false)}>
       <p>Deletes the topic${data && ` with ${bytes(data.bytes)} in ${plural(data.partitions, 'partition')}`}, for good.</p>
     <//>`}

@@ -1,7 +1,7 @@
 // Finding a topic, and creating one.
 import { html, useState } from './preact.js';
 import { query, send, useDaemon, usePolled } from './api.js';
-import { Badge, Dialog, Empty, Field, Find, Heading, Loaded, Pages, Refused, Table, go, link, useAction } from './parts.js';
+import { Badge, Dialog, Empty, Field, Find, Heading, Loaded, Pages, Refused, Table, go, link, refine, useAction } from './parts.js';
 import { ago, bytes, count, plural, rate, span } from './text.js';
 
 const retention = (topic) => {
@@ -56,12 +56,12 @@ export function Topics({ values }) {
   return html`
     <${Heading} actions=${can_write && html`<button type="button" class="main" onClick=${() => setCreates(true)}>Create topic</button>`}>Topics<//>
     <div class="tools">
-      <${Find} label="Find a topic" value=${find} onFind=${(text) => go(to({ find: text, after: null }), true)} />
-      <label class="check"><input type="checkbox" checked=${!!internal} onChange=${(e) => go(to({ internal: e.target.checked, after: null }), true)} /> Internal ones</label>
+      <${Find} label="Find a topic" value=${find} />
+      <label class="check"><input type="checkbox" checked=${!!internal} onChange=${(e) => refine({ internal: e.target.checked })} /> Internal ones</label>
     </div>
     <${Loaded} from=${polled}>${({ topics, total, hidden_internal: hidden, next }) =>
       topics.length > 0
-        ? html`<${Table} caption="Topics" columns=${COLUMNS} rows=${topics} id=${(t) => t.name} sort=${sort} onSort=${(name) => go(to({ sort: name, after: null }), true)} />
+        ? html`<${Table} caption="Topics" columns=${COLUMNS} rows=${topics} id=${(t) => t.name} sort=${sort} onSort=${(name) => refine({ sort: name })} />
             <${Pages} what=${`${plural(total, 'topic')}${hidden ? `, ${count(hidden)} internal hidden` : ''}`} next=${next} after=${after} to=${to} />`
         : html`<${Empty} command=${!isNarrowed(values) && 'penstock topics create orders'}>${isNarrowed(values) ? 'No topic matches' : 'There are no topics yet'}${hidden ? `; ${plural(hidden, 'internal one')} hidden` : ''}.<//>`}<//>
     ${creates && html`<${Create} onClose=${() => setCreates(false)} />`}

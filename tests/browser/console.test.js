@@ -33,7 +33,7 @@ test('find a topic', () =>
     assert.match(await row(page, 'orders').innerText(), /≈ 8/);
     await button(page, 'Size').click();
     await page.locator('th[aria-sort=descending]').waitFor();
-    assert.match(page.url(), /find=ORDERS/); // a view is an address
+    await page.waitForURL(/find=ORDERS/); // a view is an address
   }));
 
 test('look at the newest records of a topic', () =>
@@ -136,10 +136,59 @@ test('create a topic, by keyboard alone', () =>
     await page.getByRole('dialog').waitFor({ state: 'detached' });
     assert.equal(await focused(), 'Create topic');
     await press('Enter');
-    await page.waitForFunction(() => document.activeElement.matches('dialog input'));
     await page.keyboard.type('by-keyboard');
     await press('Enter');
     await page.getByText('This topic has no records yet').waitFor();
+  }));
+
+test('a dialogue that is opened again within a frame stays open', () =>
+  inPage('topics', async (page) => {
+    await button(page, 'Create topic').click();
+    for (const way of ['escape', 'button']) {
+      const open = await button(page, 'Create topic').evaluate(async (opener, way) => {
+        const dialog = document.querySelector('dialog');
+        const closed = new Promise((resolve) => dialog.addEventListener('close', () => setTimeout(resolve)));
+        if (way === 'escape') dialog.requestClose();
+        else dialog.querySelector('[aria-label=Close]').click();
+        await new Promise(queueMicrotask); // the page is drawn, but no frame has passed
+        opener.click();
+        await closed;
+        return document.activeElement.matches('dialog[open] input');
+      }, way);
+      assert(open, way);
+    }
+  }));
+
+test('a name that is looked for late undoes nothing that was done meanwhile', () =>
+  inPage('topics', async (page) => {
+    await row(page, 'orders').waitFor();
+    await page.clock.install({ time: 0 });
+    await page.clock.pauseAt(3600e3);
+    await page.getByLabel('Find a topic').fill('o');
+    await button(page, 'Size').click();
+    await page.clock.runFor(1000);
+    assert.equal(await page.evaluate(() => location.hash), '#/topics?sort=-bytes&find=o');
+    await page.route('**/groups.js', () => {}); // the next screen is slow to come
+    await page.getByLabel('Find a topic').fill('or');
+    await page.getByRole('link', { name: 'Groups' }).click();
+    await page.clock.runFor(1000);
+    assert.equal(await page.evaluate(() => location.hash), '#/groups');
+  }));
+
+test('what is typed in the first frame of a search stays', () =>
+  inPage('topics', async (page) => {
+    await page.evaluate(() => {
+      new MutationObserver((_, observer) => {
+        const input = document.querySelector('form.search [data-find]');
+        if (!input) return;
+        observer.disconnect();
+        input.value = 'needle';
+        input.dispatchEvent(new Event('input'));
+      }).observe(document.body, { childList: true, subtree: true });
+    });
+    await page.getByRole('link', { name: 'orders' }).click();
+    await page.getByText('customer-1').first().waitFor();
+    assert.equal(await page.getByLabel('Value has').inputValue(), 'needle');
   }));
 
 test('change a setting, and delete a topic', () =>
