@@ -59,7 +59,10 @@ static void visit_loop(struct loop *loop, int64_t after, bool (*fn)(struct conn 
 
 struct conn_page {
     struct http_call *call;
+    struct api_list list; /* what is looked for; it gets no items */
+    struct place after;
     unsigned loop;
+    int64_t total; /* of all that are looked for */
     int64_t left;  /* that it has room for */
     char last[48]; /* id of the last one in it */
     bool more;
@@ -76,6 +79,16 @@ static void put_client(struct buf *to, const struct session *session)
     json_put_text(to, "version", session == NULL ? str_null() : session->software_version);
 }
 
+static bool is_looked_for(const struct api_list *list, const struct conn *conn)
+{
+    const struct session *session = conn_data(conn);
+
+    return api_list_wants(list, str_of(conn_peer(conn))) ||
+           (session != NULL &&
+            (api_list_wants(list, session->client_id) || api_list_wants(list, session->software) ||
+             (session->principal != NULL && api_list_wants(list, session->principal->name))));
+}
+
 static bool put_conn(struct conn *conn, void *arg)
 {
     struct conn_page *page = arg;
@@ -83,11 +96,15 @@ static bool put_conn(struct conn *conn, void *arg)
     struct buf *to = &page->call->answer;
     struct conn_facts facts = conn_facts(conn);
 
-    if (facts.inside)
+    if (facts.inside || !is_looked_for(&page->list, conn))
+        return true;
+    page->total++;
+    if (page->loop < page->after.loop ||
+        (page->loop == page->after.loop && facts.id <= (uint64_t)page->after.id))
         return true;
     if (page->left == 0) {
         page->more = true;
-        return false;
+        return page->list.find.length > 0; /* else the total is known without counting */
     }
     page->left--;
     snprintf(page->last, sizeof page->last, "%u-%" PRIu64, page->loop, facts.id);
@@ -111,24 +128,22 @@ void answer_connections(struct http_call *call)
     struct str after = http_query_find(&call->query, "after");
     struct network *network = call->admin->network;
     unsigned loops = network_loops(network);
-    struct conn_page page = {.call = call};
-    struct place place = {0};
+    struct conn_page page = {.call = call, .list.find = http_query_find(&call->query, "find")};
 
     if (!api_require_cluster(call, ACL_DESCRIBE) ||
         !api_number(call, "limit", API_LIMIT, 1, API_LIMIT_MAX, &page.left))
         return;
-    if (after.length > 0 && !read_place(after, &place)) {
+    if (after.length > 0 && !read_place(after, &page.after)) {
         http_problem(call, 400, NULL, "after", "after: expected what the page before had as \"next\"");
         return;
     }
     json_open(&call->answer, NULL, '{');
     json_open(&call->answer, "connections", '[');
-    for (int64_t i = place.loop; i < loops && !page.more; i++) {
-        page.loop = (unsigned)i;
-        visit_loop(network->loops[i], i == place.loop ? place.id : 0, put_conn, &page);
-    }
+    for (page.loop = 0; page.loop < loops; page.loop++)
+        visit_loop(network->loops[page.loop], 0, put_conn, &page);
     json_close(&call->answer, ']');
-    json_put_number(&call->answer, "total", network_connections(network));
+    json_put_number(&call->answer, "total",
+                    page.list.find.length > 0 ? page.total : (int64_t)network_connections(network));
     json_put_text(&call->answer, "next", page.more ? str_of(page.last) : str_null());
     json_close(&call->answer, '}');
     api_respond(call);
@@ -146,9 +161,10 @@ static bool close_if_it_is(struct conn *conn, void *arg)
     struct conn_end *end = arg;
 
     end->found = conn_facts(conn).id == end->id && !conn_facts(conn).inside;
-    if (end->found)
+    if (end->found) {
         conn_set_fate(conn, CONN_FATE_OPERATOR);
-    conn_close(conn, "an operator closed it");
+        conn_close(conn, "an operator closed it");
+    }
     return false;
 }
 

@@ -1,7 +1,7 @@
 // Who is connected.
 import { html, useState } from './preact.js';
 import { api, query, send, useDaemon, usePolled } from './api.js';
-import { Confirm, Empty, Heading, Loaded, Pages, Table, link } from './parts.js';
+import { Confirm, Empty, Find, Heading, Loaded, Pages, Table, link } from './parts.js';
 import { bytes, count, plural, span } from './text.js';
 
 const columns = (close) => [
@@ -21,7 +21,7 @@ const columns = (close) => [
 export function Connections({ values }) {
   const { can_write } = useDaemon();
   const [closing, setClosing] = useState(null);
-  const polled = usePolled(`connections${query({ after: values.after, limit: 100 })}`);
+  const polled = usePolled(`connections${query({ find: values.find, after: values.after, limit: 100 })}`);
   const act = async () => {
     await send('DELETE', api`connections/${closing.id}`);
     setClosing(null);
@@ -29,11 +29,12 @@ export function Connections({ values }) {
   };
   return html`
     <${Heading}>Connections<//>
+    <div class="tools"><${Find} label="Find a client" value=${values.find} /></div>
     <${Loaded} from=${polled}>${({ connections, total, next }) =>
       connections.length > 0
         ? html`<${Table} caption="Connections" columns=${columns(can_write && setClosing)} rows=${connections} id=${(c) => c.id} />
             <${Pages} what=${plural(total, 'connection')} next=${next} after=${values.after} to=${(changes) => link(['connections'], { ...values, ...changes })} />`
-        : html`<${Empty} command="penstock cluster ping">Nobody is connected.<//>`}<//>
+        : html`<${Empty} command=${!values.find && 'penstock cluster ping'}>${values.find ? 'No connection matches.' : 'Nobody is connected.'}<//>`}<//>
     ${closing && html`<${Confirm} title="Close a connection" button="Close connection" act=${act} onClose=${() => setClosing(null)}>
       <p>Closes the connection of ${closing.client_id || 'a client'} from ${closing.address}. Most clients connect again at once.</p>
     <//>`}

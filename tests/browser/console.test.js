@@ -217,6 +217,8 @@ test('see whether all is well', () =>
     await page.getByText('online').waitFor();
     await page.getByRole('link', { name: 'Connections' }).click();
     await page.getByRole('heading', { name: 'Connections' }).waitFor();
+    await page.getByLabel('Find a client').fill('nobody');
+    await page.getByText('No connection matches').waitFor();
   }));
 
 test('a directory that gets no new partitions says so', () =>

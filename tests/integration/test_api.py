@@ -236,6 +236,10 @@ def connections_are_listed_and_closed():
     assert first["address"] == "%s:%d" % clients[0].socket.getsockname() and first["listener"] == "PLAINTEXT"
     assert (first["software"], first["version"], first["requests"], first["user"]) == ("java", "4.3", 2, None), first
     assert first["received_bytes"] > 50 and first["sent_bytes"] > 100 and first["waiting_bytes"] == 0
+    for text, total in (("WORKER", 5), ("<0>", 1), ("java", 1), (first["address"], 1), ("nobody", 0)):
+        page = broker.get("/connections?limit=3&find=" + quote(text))
+        rest = broker.get("/connections?find=%s&after=%s" % (quote(text), page["next"]))["connections"] if page["next"] else []
+        assert page["total"] == len(page["connections"] + rest) == total, (text, page)
     assert broker.ask("DELETE", "/connections/" + first["id"]) == (204, None)
     try:
         clients.pop(0).receive()
@@ -246,6 +250,7 @@ def connections_are_listed_and_closed():
     assert first["id"] not in [one["id"] for one in listed()]
     for name in (first["id"], "99-1", "0-0", "x", "-1--1"):
         refused(broker.ask("DELETE", "/connections/" + name), 404)
+    assert all(client.api_versions() for client in clients)  # nobody is closed in the place of one that has gone
     refused(broker.ask("GET", "/connections?after=x"), 400, field="after")
     broker.stop()
 
