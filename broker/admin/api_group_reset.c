@@ -1,5 +1,5 @@
 /* Where a group goes on: first a plan, then the same again with the plan's digest, which changes nothing if
- * the group or its partitions have moved meanwhile. */
+ * the group has moved meanwhile.  Its partitions may: the end of a busy one is never where it was. */
 #include "broker/admin/admin.h"
 #include "broker/admin/api_groups.h"
 #include "broker/admin/api_read.h"
@@ -21,6 +21,7 @@
 #define TOPICS_MAX           1000
 #define TOPIC_PARTITIONS_MAX 1000 /* that are named one by one */
 #define PARTITIONS_MAX       100000
+#define NOT_ANSWERED         INT64_MIN
 
 struct reset_topic {
     struct str name;
@@ -123,10 +124,9 @@ static bool check_reset(struct http_call *call, const struct reset *reset)
 
 /* ---- the plan ---- */
 
-/* Only those that can be read. */
 static void add_reset_place(struct reset *reset, const struct group_place *place)
 {
-    if (place->end >= 0 && reset->count < PARTITIONS_MAX)
+    if (reset->count < PARTITIONS_MAX)
         reset->places[reset->count++] = *place;
 }
 
@@ -160,7 +160,6 @@ static bool add_reset_topic(struct http_call *call, struct reset *reset, const s
         if (place.partition >= topic->partition_count)
             continue;
         place.committed = committed[place.partition];
-        group_place_measure(call, &place);
         add_reset_place(reset, &place);
     }
     return committed != NULL;
@@ -172,11 +171,15 @@ static bool choose_places(struct http_call *call, struct reset *reset, const str
 
     if (image == NULL)
         return false;
-    for (int32_t i = 0; i < places->count && reset->topic_count == 0; i++)
-        add_reset_place(reset, &places->at[i]);
+    for (int32_t i = 0; i < places->count && reset->topic_count == 0; i++) {
+        if (metadata_has_partition(image, places->at[i].topic, places->at[i].partition))
+            add_reset_place(reset, &places->at[i]);
+    }
     for (int32_t i = 0; i < reset->topic_count; i++) {
         const struct metadata_topic *topic = metadata_topic_find(image, reset->topics[i].name);
 
+        if (!api_require(call, ACL_DESCRIBE, ACL_TOPIC, reset->topics[i].name))
+            return false;
         if (topic != NULL && !add_reset_topic(call, reset, &reset->topics[i], topic, places)) {
             api_no_memory(call);
             return false;
@@ -188,7 +191,27 @@ static bool choose_places(struct http_call *call, struct reset *reset, const str
     return false;
 }
 
-static int64_t target_of(struct http_call *call, const struct reset *reset, const struct group_place *place)
+/* What there is in the partitions; for a time, its offsets go to the targets (-1: no record is so late). */
+static void measure_reset(const struct api_env *api, struct reset *reset)
+{
+    struct group_places places = {.at = reset->places, .count = reset->count};
+    int64_t time_ms = reset->value < 0 ? 0 : reset->value; /* below, ListOffsets has other meanings */
+    struct leader_offsets offsets;
+
+    leader_offsets_begin(&offsets, api);
+    group_places_measure(&places, &offsets);
+    for (int32_t i = 0; i < reset->count && str_equal_text(reset->to, "time"); i++) {
+        const struct group_place *place = &reset->places[i];
+
+        reset->targets[i] = NOT_ANSWERED;
+        if (!leader_offsets_want(&offsets, place->topic, place->partition, time_ms, &reset->targets[i]))
+            reset->targets[i] =
+                topic_offset_at(api->registry, place->topic, place->partition, time_ms, place->end);
+    }
+    leader_offsets_end(&offsets);
+}
+
+static int64_t target_of(const struct reset *reset, const struct group_place *place, int64_t at_time)
 {
     int64_t target = reset->value;
 
@@ -197,8 +220,7 @@ static int64_t target_of(struct http_call *call, const struct reset *reset, cons
     if (str_equal_text(reset->to, "latest"))
         return place->end;
     if (str_equal_text(reset->to, "time"))
-        return topic_offset_at(call->admin->api->registry, place->topic, place->partition, reset->value,
-                               place->end);
+        return at_time < 0 ? place->end : at_time;
     if (str_equal_text(reset->to, "shift") &&
         __builtin_add_overflow(place->committed < 0 ? place->start : place->committed, reset->value, &target))
         target = reset->value < 0 ? place->start : place->end;
@@ -207,13 +229,12 @@ static int64_t target_of(struct http_call *call, const struct reset *reset, cons
 
 static struct str digest_of(struct http_call *call, const struct reset *reset)
 {
-    uint64_t sum = 0;
+    uint64_t sum = str_hash(reset->to);
 
     for (int32_t i = 0; i < reset->count; i++) {
         const struct group_place *place = &reset->places[i];
-        char *text =
-            arena_printf(call->arena, "%.*s %" PRId32 " %" PRId64 " %" PRId64, STR_FORMAT(place->topic),
-                         place->partition, place->committed, reset->targets[i]);
+        char *text = arena_printf(call->arena, "%.*s %" PRId32 " %" PRId64 " %" PRId64,
+                                  STR_FORMAT(place->topic), place->partition, place->committed, reset->value);
 
         sum = sum * 31 + str_hash(str_of(text));
     }
@@ -314,7 +335,7 @@ static bool make_plan(struct http_call *call, struct reset *reset)
 {
     struct group_places places;
 
-    if (!group_places_read(call, &call->values[0], 1, &places))
+    if (!group_places_list(call, &call->values[0], 1, &places))
         return false;
     if (places.error != KAFKA_NONE) {
         http_kafka_problem(call, places.error, str_null(), NULL);
@@ -322,8 +343,18 @@ static bool make_plan(struct http_call *call, struct reset *reset)
     }
     if (!choose_places(call, reset, &places))
         return false;
-    for (int32_t i = 0; i < reset->count; i++)
-        reset->targets[i] = target_of(call, reset, &reset->places[i]);
+    measure_reset(call->admin->api, reset);
+    for (int32_t i = 0; i < reset->count; i++) {
+        const struct group_place *place = &reset->places[i];
+
+        if (place->start < 0 || place->end < 0 || reset->targets[i] == NOT_ANSWERED) {
+            http_problem(call, 503, "LEADER_NOT_AVAILABLE", "topics",
+                         "partition %d of %.*s cannot be read now; try again, or choose the others",
+                         place->partition, STR_FORMAT(place->topic));
+            return false;
+        }
+        reset->targets[i] = target_of(reset, place, reset->targets[i]);
+    }
     return true;
 }
 
@@ -364,7 +395,7 @@ void answer_delete_offsets(struct http_call *call)
 
     message_init(&offset_delete_request_topic_schema, &topic);
     if (!api_body_text(call, "topic", "\"topic\" says whose offsets to forget", &topic.name) ||
-        !group_places_read(call, &call->values[0], 1, &places))
+        !group_places_list(call, &call->values[0], 1, &places))
         return;
     topic.partitions = arena_array(call->arena, (size_t)places.count, sizeof topic.partitions[0]);
     for (int32_t i = 0; i < places.count && topic.partitions != NULL; i++) {

@@ -43,7 +43,7 @@ static void put_lag(struct http_call *call, struct str group, const struct group
                     bool has_members)
 {
     struct buf *to = &call->answer;
-    int64_t age_ms = places->furthest == NULL ? places->lag : group_place_age_ms(call, places->furthest);
+    int64_t age_ms = group_places_age_ms(call->admin->api, places);
     struct lag_series *lags = series_lags(call->series);
     struct group_course course = {0};
 
@@ -233,8 +233,8 @@ void answer_group_offsets(struct http_call *call)
         json_put_known(to, "start", place->start);
         json_put_known(to, "end", place->end);
         json_put_known(to, "committed", place->committed);
-        json_put_known(to, "lag", place->lag);
-        put_age(to, group_place_age_ms(call, place));
+        json_put_known(to, "lag", group_place_lag(place));
+        put_age(to, group_place_age_ms(call->admin->api, place));
         json_put_text(to, "member", reader == NULL ? str_null() : reader->id);
         json_put_text(to, "host", reader == NULL ? str_null() : reader->host);
         json_close(to, '}');

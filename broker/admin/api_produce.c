@@ -120,14 +120,38 @@ static bool read_new_record(struct http_call *call, struct new_record *ret)
     return api_body_end(call, &reader);
 }
 
+/* Requests are sent in the user's name, which only this broker can do.  False: another one leads the
+ * partition, and the call has ended. */
+static bool require_lead(struct http_call *call, const struct metadata_topic *topic, int32_t partition)
+{
+    int32_t leader =
+        partition < topic->partition_count ? topic->partitions[partition]->leader : METADATA_NO_LEADER;
+
+    if (leader == METADATA_NO_LEADER || leader == call->admin->api->node_id)
+        return true;
+    http_problem(call, 503, "NOT_LEADER_OR_FOLLOWER", "partition",
+                 "broker %d leads partition %d: use its console, or the command line", leader, partition);
+    return false;
+}
+
+/* One that is led here, if there is any. */
+static int32_t place_keyless(const struct metadata_topic *topic, int32_t node_id, uint64_t chance)
+{
+    int32_t partition = (int32_t)(chance % (uint64_t)topic->partition_count);
+
+    for (int32_t i = 0; i < topic->partition_count && topic->partitions[partition]->leader != node_id; i++)
+        partition = (partition + 1) % topic->partition_count;
+    return partition;
+}
+
 /* As Java's producer chooses: by the key, so that it meets its like. */
 static int32_t place_record(const struct new_record *record, const struct metadata_topic *topic,
-                            int64_t now_ms)
+                            int32_t node_id)
 {
     if (record->partition >= 0)
         return (int32_t)record->partition;
     if (str_is_null(record->key))
-        return (int32_t)(now_ms % topic->partition_count);
+        return place_keyless(topic, node_id, (uint64_t)record->time_ms);
     return (int32_t)((murmur2(record->key.at, record->key.length) & 0x7fffffff) %
                      (uint32_t)topic->partition_count);
 }
@@ -204,6 +228,7 @@ void answer_produce(struct http_call *call)
     const struct metadata_topic *topic;
     struct record_batch_builder *builder;
     struct new_record record;
+    int32_t partition;
     struct str batch;
 
     if (!api_require(call, ACL_WRITE, ACL_TOPIC, call->values[0]) || !read_new_record(call, &record))
@@ -211,9 +236,12 @@ void answer_produce(struct http_call *call)
     topic = api_topic(call);
     if (topic == NULL)
         return;
+    partition = place_record(&record, topic, call->admin->api->node_id);
+    if (!require_lead(call, topic, partition))
+        return;
     builder = record_batch_builder_new();
     if (make_batch(call, &record, builder, &batch))
-        send_batch(call, place_record(&record, topic, record.time_ms), batch, record.time_ms);
+        send_batch(call, partition, batch, record.time_ms);
     record_batch_builder_free(builder);
 }
 
@@ -285,6 +313,18 @@ static void put_starts(struct http_call *call, const struct delete_records_respo
     api_respond(call);
 }
 
+/* So that a deletion is not done by half. */
+static bool require_leads(struct http_call *call, const struct delete_records_request_topic *wanted)
+{
+    const struct metadata_topic *topic = api_topic(call);
+
+    for (int32_t i = 0; topic != NULL && i < wanted->partitions_count; i++) {
+        if (!require_lead(call, topic, wanted->partitions[i].partition_index))
+            return false;
+    }
+    return topic != NULL;
+}
+
 void answer_delete_records(struct http_call *call)
 {
     struct delete_records_request_topic topic;
@@ -298,7 +338,7 @@ void answer_delete_records(struct http_call *call)
         api_no_memory(call);
         return;
     }
-    if (!read_deletion(call, &topic))
+    if (!read_deletion(call, &topic) || !require_leads(call, &topic))
         return;
     message_init(&delete_records_request_schema, &request);
     request.topics = &topic;

@@ -57,12 +57,16 @@ static bool add_sources(struct search *search, const struct metadata_topic *topi
         struct search_source *source = &search->sources[search->source_count];
 
         *source = (struct search_source){.partition = i, .returned = -1};
-        if (wants_partition(wanted, i) && measure_source(search, source))
+        if (!wants_partition(wanted, i))
+            continue;
+        if (measure_source(search, source))
             search->source_count++;
+        else
+            search->left_out++;
     }
     if (search->source_count > 0)
         return true;
-    http_problem(call, 404, NULL, "partition", "no such partition can be read");
+    http_problem(call, 404, NULL, "partition", "no such partition can be read on this broker");
     return false;
 }
 

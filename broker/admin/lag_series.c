@@ -1,8 +1,6 @@
 #include "broker/admin/lag_series.h"
 
-#include "broker/api/api_env.h"
-#include "broker/group/group_survey.h"
-#include "broker/topic/registry.h"
+#include "broker/admin/group_look.h"
 #include "common/hashmap.h"
 
 #include <math.h>
@@ -16,7 +14,7 @@ struct charted_group {
     uint64_t since;           /* the first look that saw it */
     uint64_t seen;            /* the latest */
     uint64_t moved;           /* the first that saw what is committed now */
-    int64_t committed;        /* all offsets together */
+    uint64_t committed;       /* all offsets together */
 };
 
 struct lag_series {
@@ -56,33 +54,6 @@ void lag_series_free(struct lag_series *lags)
 
 /* ---- looking ---- */
 
-struct lag_look {
-    struct lag_series *lags;
-    struct registry *registry;
-};
-
-/* What is deleted already does not count. */
-static int64_t partition_lag(struct registry *registry, struct str topic, const struct committed *committed)
-{
-    struct partition *partition;
-    int64_t lag = 0;
-    struct log *log;
-    unsigned visit;
-
-    if (registry_find(registry, topic, committed->partition, &partition) != PST_OK)
-        return 0;
-    log = partition_enter_any(partition, &visit);
-    if (log != NULL) {
-        struct log_offsets offsets = log_offsets(log);
-        int64_t read = committed->offset > offsets.start ? committed->offset : offsets.start;
-
-        lag = offsets.high_watermark > read ? offsets.high_watermark - read : 0;
-        partition_leave(partition, visit);
-    }
-    partition_unref(partition);
-    return lag;
-}
-
 /* Under the lock.  NULL: there are too many, or no memory. */
 static struct charted_group *chart_group(struct lag_series *lags, struct str id)
 {
@@ -100,36 +71,29 @@ static struct charted_group *chart_group(struct lag_series *lags, struct str id)
     return group;
 }
 
-static void look_at_group(void *arg, struct str id, const struct offsets *offsets)
+/* Under the lock. */
+static void look_at_group(struct lag_series *lags, const struct seen_group *seen)
 {
-    const struct lag_look *look = arg;
-    struct charted_group *group;
-    int64_t committed = 0;
+    struct charted_group *group = seen->topic_count == 0 ? NULL : chart_group(lags, seen->id);
+    uint64_t committed = 0;
     int64_t lag = 0;
 
-    if (offsets_is_empty(offsets))
+    if (group == NULL)
         return;
-    for (uint32_t i = 0; i < offsets->count; i++) {
-        const struct offsets_topic *topic = &offsets->topics[i];
+    for (uint32_t i = 0; i < seen->topic_count; i++) {
+        const struct group_places *places = &seen->topics[i].places;
 
-        for (uint32_t k = 0; k < topic->count; k++) {
-            lag += partition_lag(look->registry, topic->name, &topic->partitions[k]);
-            committed += topic->partitions[k].offset;
-        }
+        lag += places->lag > 0 ? places->lag : 0;
+        for (int32_t k = 0; k < places->count; k++)
+            committed += (uint64_t)places->at[k].committed;
     }
-    pthread_mutex_lock(&look->lags->lock);
-    group = chart_group(look->lags, id);
-    if (group != NULL) {
-        while (group->seen >= group->since &&
-               group->seen + 1 < look->lags->looks) /* its partition was loading */
-            group->lags[++group->seen % SERIES_STEPS] = NAN;
-        group->lags[look->lags->looks % SERIES_STEPS] = (float)lag;
-        group->seen = look->lags->looks;
-        if (group->moved == 0 || group->committed != committed)
-            group->moved = group->seen;
-        group->committed = committed;
-    }
-    pthread_mutex_unlock(&look->lags->lock);
+    while (group->seen >= group->since && group->seen + 1 < lags->looks) /* its partition was loading */
+        group->lags[++group->seen % SERIES_STEPS] = NAN;
+    group->lags[lags->looks % SERIES_STEPS] = (float)lag;
+    group->seen = lags->looks;
+    if (group->moved == 0 || group->committed != committed)
+        group->moved = group->seen;
+    group->committed = committed;
 }
 
 /* Groups that were deleted, or have had no offsets for a minute. */
@@ -152,15 +116,15 @@ static void forget_groups(struct lag_series *lags)
 
 void lag_series_look(struct lag_series *lags, const struct api_env *env)
 {
-    struct lag_look look = {.lags = lags, .registry = env->registry};
+    struct group_look *look = group_look_new(env);
 
     pthread_mutex_lock(&lags->lock);
     lags->looks++;
-    pthread_mutex_unlock(&lags->lock);
-    groups_survey(env->groups, look_at_group, &look);
-    pthread_mutex_lock(&lags->lock);
+    for (const struct seen_group *seen = look == NULL ? NULL : look->first; seen != NULL; seen = seen->next)
+        look_at_group(lags, seen);
     forget_groups(lags);
     pthread_mutex_unlock(&lags->lock);
+    group_look_free(look);
 }
 
 /* ---- reading ---- */

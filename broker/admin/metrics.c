@@ -267,7 +267,7 @@ void answer_metrics(struct http_call *call)
 {
     const struct admin *admin = call->admin;
     struct partition_look *partitions = partition_look_new(admin);
-    struct group_look *groups = group_look_new(call);
+    struct group_look *groups = group_look_new(call->admin->api);
     struct buf *to = &call->answer;
 
     write_process(series_started_ms(call->series), to);
@@ -297,7 +297,7 @@ void answer_metrics(struct http_call *call)
 void answer_partition_metrics(struct http_call *call)
 {
     struct partition_look *partitions = partition_look_new(call->admin);
-    struct group_look *groups = group_look_new(call);
+    struct group_look *groups = group_look_new(call->admin->api);
 
     if (partitions != NULL)
         metrics_write_partitions(partitions, &call->answer);

@@ -108,6 +108,7 @@ static void put_end(const struct search *search)
     json_put_text(to, "resume", resume_text(search, &resume));
     json_put_number(to, "read_bytes", (int64_t)search->read_bytes);
     json_put_number(to, "found", search->found);
+    json_put_number(to, "partitions_left_out", search->left_out);
     buf_append_text(to, "}}\n");
     buf_free(&resume);
 }

@@ -34,6 +34,7 @@ struct search {
     struct record_filter filter;
     struct search_source *sources; /* in the arena */
     int32_t source_count;
+    int32_t left_out; /* partitions that are wanted, but offline or without a replica here */
     size_t bytes_max;
     int64_t until_ms; /* records later than this are left out */
     uint32_t limit;

@@ -1,6 +1,6 @@
 // Consumer groups by how far they are behind.
 import { html } from './preact.js';
-import { query, usePolled } from './api.js';
+import { query, useDaemon, usePolled } from './api.js';
 import { Badge, Empty, Find, Heading, Loaded, Pages, Table, link, refine } from './parts.js';
 import { count, plural, span } from './text.js';
 
@@ -22,11 +22,13 @@ const COLUMNS = [
 ];
 
 export function Groups({ values }) {
+  const { alone } = useDaemon();
   const { find, after, sort = '-lag' } = values;
   const polled = usePolled(`groups${query({ find, after, sort, limit: 100 })}`);
   const to = (changes) => link(['groups'], { ...values, ...changes });
   return html`
     <${Heading}>Groups<//>
+    ${alone === false && html`<p class="dim">Those that this broker coordinates. All of the cluster: <code>penstock groups list</code></p>`}
     <div class="tools"><${Find} label="Find a group" value=${find} /></div>
     <${Loaded} from=${polled}>${({ groups, total, next }) =>
       groups.length > 0

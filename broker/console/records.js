@@ -195,8 +195,9 @@ export function Records({ names: [topic], values }) {
     <${Search} topic=${topic} values=${values} runs=${runs} stop=${search.stop} again=${start} />
     <${Refused} problem=${problem} again=${start} />
     <p class="outcome dim" role="status">${outcome({ ...search, progress }, asked.follow)}</p>
+    ${end?.partitions_left_out > 0 && html`<p class="note">Not searched: ${plural(end.partitions_left_out, 'partition')}, offline or on other brokers.</p>`}
     ${rows.length > 0 && html`<${Table} caption="Records" columns=${columns(topic)} rows=${rows} id=${place} />`}
-    ${!runs && !problem && end && !rows.length && !end.resume && end.reason !== 'stopped' && html`<${Nothing} topic=${topic} filtered=${filtered} />`}
+    ${!runs && !problem && end && !rows.length && !end.resume && !end.partitions_left_out && end.reason !== 'stopped' && html`<${Nothing} topic=${topic} filtered=${filtered} />`}
     ${!runs && end?.resume && html`<div class="pages"><button type="button" onClick=${() => search.run({ ...asked, from: end.resume }, true)}>Go on</button>
       ${search.found > rows.length && html`<span>The page keeps the last ${count(ROWS_MAX)}.</span>`}</div>`}
   `;

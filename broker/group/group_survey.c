@@ -27,22 +27,36 @@ void groups_survey_all(struct coordinator *groups, void (*fn)(void *arg, const s
     coordinator_visit(groups, survey_groups_of, &visit);
 }
 
-struct offsets_survey {
-    void (*fn)(void *arg, struct str group, const struct offsets *offsets);
+struct named_survey {
+    const struct str *ids;
+    int32_t count;
+    void (*fn)(void *arg, int32_t index, const struct group *group);
     void *arg;
 };
 
-static void survey_offsets(void *arg, const struct group *group)
+static void survey_named_of(void *arg, struct shard *shard)
 {
-    const struct offsets_survey *survey = arg;
+    const struct named_survey *survey = arg;
 
-    survey->fn(survey->arg, group_id(group), &group->offsets);
+    for (int32_t i = 0; i < survey->count; i++) {
+        const struct group *group = hashmap_get(group_table(shard)->groups, survey->ids[i]);
+
+        if (group != NULL)
+            survey->fn(survey->arg, i, group);
+    }
 }
 
-void groups_survey(struct coordinator *groups,
-                   void (*fn)(void *arg, struct str group, const struct offsets *offsets), void *arg)
+void groups_survey_named(struct coordinator *groups, const struct str *ids, int32_t count,
+                         void (*fn)(void *arg, int32_t index, const struct group *group), void *arg)
 {
-    struct offsets_survey survey = {fn, arg};
+    struct named_survey survey = {ids, count, fn, arg};
 
-    groups_survey_all(groups, survey_offsets, &survey);
+    coordinator_visit(groups, survey_named_of, &survey);
+}
+
+bool group_has_left(const struct group *group, struct str topic)
+{
+    return str_equal_text(str_of(group->protocol->state(group)), "Stable") &&
+           str_equal_text(group->protocol->protocol_type(group), "consumer") &&
+           !group->protocol->is_subscribed(group, topic);
 }

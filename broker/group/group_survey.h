@@ -4,17 +4,19 @@
 #ifndef PENSTOCK_BROKER_GROUP_GROUP_SURVEY_H
 #define PENSTOCK_BROKER_GROUP_GROUP_SURVEY_H
 
-#include "broker/group/offsets.h"
+#include "common/str.h"
 
 struct coordinator;
 struct group;
 
 /* fn sees one group after the other, on the threads of their shards: it must be quick, and must not call the
  * coordinator.  Groups whose partition is being loaded are left out. */
-void groups_survey(struct coordinator *groups,
-                   void (*fn)(void *arg, struct str group, const struct offsets *offsets), void *arg);
-/* The same with all there is to know of a group (broker/group/group.h). */
 void groups_survey_all(struct coordinator *groups, void (*fn)(void *arg, const struct group *group),
                        void *arg);
+/* The same for those of `ids` that there are. */
+void groups_survey_named(struct coordinator *groups, const struct str *ids, int32_t count,
+                         void (*fn)(void *arg, int32_t index, const struct group *group), void *arg);
+/* For fn.  A topic that a stable group has left keeps its offsets, and nobody will ever read on. */
+bool group_has_left(const struct group *group, struct str topic);
 
 #endif

@@ -1,4 +1,5 @@
 """Who may see and change what by /api/v1: the rights of Kafka's clients, and the operator's switches."""
+from groups import GroupClient
 from http_api import *
 
 CLI = os.path.join(BUILD, "penstock")
@@ -42,6 +43,11 @@ def users_see_and_change_what_they_may_as_clients():
                                ("POST", "/topics/open/partitions", {"count": 3}),
                                ("PATCH", "/topics/open/settings", {"set": {"retention.ms": "1"}, "execute": True})):
         assert ask("reader", method, path, body) == topic_refused, (method, path, ask("reader", method, path, body))
+    GroupClient(broker.port).find_coordinator("g")
+    GroupClient(broker.port).commit("g", {("open", 0): 0})
+    penstock(broker, "acls", "allow", "reader", "read", "group", "g")
+    plan = lambda topic: ask("reader", "POST", "/groups/g/offsets", {"to": "latest", "topics": {topic: None}})
+    assert plan("open")["skipped"] == 1 and plan("closed") == plan("none") == topic_refused  # a plan tells where a topic ends
     assert ask("reader", "PATCH", "/settings", {"set": {"log.retention.ms": "1"}}) == cluster_refused
     connection = ask("root", "GET", "/connections")["connections"][0]["id"]
     assert ask("reader", "DELETE", "/connections/" + connection) == cluster_refused

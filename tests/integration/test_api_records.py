@@ -118,6 +118,11 @@ def groups_are_shown_and_moved():
     assert broker.ask("POST", path + "/offsets", {"to": "latest", "topics": {"t": [7]}})[1]["field"] == "topics"
     assert broker.ask("POST", path + "/offsets", {"to": "offset"})[1]["field"] == "value"
     assert broker.ask("POST", path + "/offsets", {"to": "there"})[1]["field"] == "to"
+    plan = broker.ask("POST", path + "/offsets", {"to": "latest"})[1]
+    assert client.produce("t", batch([b"v"])) == (0, 10)  # producers do not wait for whoever reads a plan
+    assert broker.ask("POST", path + "/offsets", {"to": "earliest", "execute": True, "digest": plan["digest"]})[0] == 409
+    assert broker.ask("POST", path + "/offsets", {"to": "latest", "execute": True, "digest": plan["digest"]})[0] == 200
+    assert [p["committed"] for p in broker.get(path + "/offsets")["partitions"]] == [11, 10]
 
     member = reader.join(name)
     refused = broker.ask("POST", path + "/offsets", {"to": "earliest"})
@@ -127,6 +132,22 @@ def groups_are_shown_and_moved():
     reader.sync(name, member[1], member[4], {member[4]: part})
     assert [p["member"] for p in broker.get(path + "/offsets")["partitions"]] == [None, member[4]]
     assert broker.ask("DELETE", path)[0] == 409
+    broker.stop()
+
+
+def a_topic_that_a_group_has_left_is_outside_its_lag():
+    broker = HttpBroker("left", ["group.initial.rebalance.delay.ms=0"]).start()
+    client, reader = broker.client(), GroupClient(broker.port)
+    for topic in ("old", "new"):
+        assert client.create_topic(topic)[0] == 0 and client.produce(topic, batch([b"v"] * 10)) == (0, 0)
+    reader.find_coordinator("g")
+    reader.commit("g", {("old", 0): 1, ("new", 0): 10})
+    assert broker.get("/groups/g")["lag_records"] == 9
+    member = reader.join("g", offers=[("range", b"\0\0" + array([string("new")]) + struct.pack(">i", -1))], session=600000)
+    assert reader.sync("g", member[1], member[4], {member[4]: b""})[0] == 0
+    for group in (broker.get("/groups/g"), broker.get("/groups?sort=-lag")["groups"][0]):
+        assert (group["word"], group["lag_records"], group["lag_s"]) == ("keeping up", 0, 0), group
+    assert {p["topic"]: p["lag"] for p in broker.get("/groups/g/offsets")["partitions"]} == {"old": 9, "new": 0}
     broker.stop()
 
 
@@ -148,4 +169,5 @@ def a_partition_moves_to_another_disk():
     broker.stop()
 
 
-run(a_partition_moves_to_another_disk, records_are_found, what_is_produced_is_shown_as_it_is, a_large_record_is_cut, groups_are_shown_and_moved)
+run(a_partition_moves_to_another_disk, records_are_found, what_is_produced_is_shown_as_it_is, a_large_record_is_cut,
+    groups_are_shown_and_moved, a_topic_that_a_group_has_left_is_outside_its_lag)

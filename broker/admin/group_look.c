@@ -1,0 +1,112 @@
+#include "broker/admin/group_look.h"
+
+#include "broker/api/api_env.h"
+#include "broker/group/group.h"
+#include "broker/group/group_survey.h"
+#include "common/arena.h"
+#include "common/logger.h"
+
+#include <stdlib.h>
+
+/* ---- looking: on the threads of the coordinator, so it only copies ---- */
+
+static bool copy_topic(struct arena *arena, const struct offsets_topic *topic, struct seen_group_topic *to)
+{
+    char *name = arena_str_dup(arena, topic->name);
+
+    to->name = str_of_bytes(name, topic->name.length);
+    to->advanced = topic->advanced;
+    to->places.at = arena_array(arena, topic->count, sizeof *to->places.at);
+    if (name == NULL || to->places.at == NULL)
+        return false;
+    for (uint32_t i = 0; i < topic->count; i++) {
+        to->places.at[i].topic = to->name;
+        to->places.at[i].partition = topic->partitions[i].partition;
+        to->places.at[i].committed = topic->partitions[i].offset;
+    }
+    to->places.count = (int32_t)topic->count;
+    return true;
+}
+
+static struct seen_group *copy_group(struct arena *arena, const struct group *group)
+{
+    struct seen_group *seen = arena_alloc_zero(arena, sizeof *seen);
+    char *id = arena_str_dup(arena, group_id(group));
+
+    if (seen == NULL || id == NULL)
+        return NULL;
+    seen->id = str_of_bytes(id, group->id_length);
+    seen->state = group->protocol->state(group);
+    seen->member_count = group->protocol->member_count(group);
+    seen->rebalances = group->rebalances;
+    seen->topics = arena_array(arena, group->offsets.count, sizeof *seen->topics);
+    if (seen->topics == NULL)
+        return NULL;
+    for (uint32_t i = 0; i < group->offsets.count; i++) {
+        const struct offsets_topic *topic = &group->offsets.topics[i];
+
+        if (group_has_left(group, topic->name))
+            continue;
+        if (!copy_topic(arena, topic, &seen->topics[seen->topic_count++]))
+            return NULL;
+    }
+    return seen;
+}
+
+static void look_at_group_of_shard(void *arg, const struct group *group)
+{
+    struct group_look *look = arg;
+    struct seen_group *seen = look->failed ? NULL : copy_group(look->arena, group);
+
+    look->failed = seen == NULL;
+    if (seen == NULL)
+        return;
+    seen->next = look->first;
+    look->first = seen;
+}
+
+/* ---- measuring: after the commits were read, so that no lag is below zero ---- */
+
+static void measure_groups(const struct group_look *look)
+{
+    struct leader_offsets offsets;
+
+    leader_offsets_begin(&offsets, look->api);
+    for (struct seen_group *group = look->first; group != NULL; group = group->next) {
+        for (uint32_t i = 0; i < group->topic_count; i++)
+            group_places_measure(&group->topics[i].places, &offsets);
+    }
+    leader_offsets_end(&offsets);
+    for (struct seen_group *group = look->first; group != NULL; group = group->next) {
+        for (uint32_t i = 0; i < group->topic_count; i++)
+            group_places_sum(&group->topics[i].places);
+    }
+}
+
+struct group_look *group_look_new(const struct api_env *api)
+{
+    struct group_look *look = calloc(1, sizeof *look);
+
+    if (look == NULL)
+        return NULL;
+    look->api = api;
+    look->arena = arena_new(GROUP_LOOK_BYTES_MAX);
+    look->failed = look->arena == NULL;
+    if (!look->failed)
+        groups_survey_all(look->api->groups, look_at_group_of_shard, look);
+    if (look->failed) {
+        LOG_WARN("http.metrics.groups", "reason=\"no memory for all groups\"");
+        group_look_free(look);
+        return NULL;
+    }
+    measure_groups(look);
+    return look;
+}
+
+void group_look_free(struct group_look *look)
+{
+    if (look == NULL)
+        return;
+    arena_free(look->arena);
+    free(look);
+}

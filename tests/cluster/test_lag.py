@@ -1,0 +1,70 @@
+#!/usr/bin/env python3
+"""A group's lag, its reset and a search, at a broker that has only one of the three partitions.  Apache's broker has another."""
+import signal
+
+from nodes import Cluster, eventually
+from groups import GroupClient
+from penstock import batch, run
+from routes import Routes
+from test_metrics import scrape
+from test_views import Node
+
+GROUPS = []  # two that broker 1 coordinates: they ask for the same partitions
+LEADS = {}  # broker -> partition
+
+
+def reset(**body: object) -> tuple[int, dict]:
+    return ours.ask("POST", "/groups/%s/offsets" % GROUPS[0], body)
+
+
+def lags_count_the_partitions_of_others() -> None:
+    routes = Routes(cluster)
+    routes.create_topic("t", 3, 1, {"retention.ms": "-1"})
+    LEADS.update({eventually(lambda p=p: routes.leader("t", p)): p for p in range(3)})
+    for node, partition in LEADS.items():
+        for i in range(10):
+            eventually(lambda node=node, partition=partition, i=i: routes.to(node).produce("t", batch([b"v"], 1000 + i), partition) == (0, i))
+    GROUPS.extend([name for name in "abcdefgh" if eventually(lambda name=name: routes.coordinator(name, 0)) == 1][:2])
+    for group, offset in zip(GROUPS, (4, 9), strict=True):
+        assert GroupClient(ours.port).commit(group, {("t", p): offset for p in range(3)}) == 0
+    assert [(one["group"], one["lag_records"]) for one in ours.get("/groups?sort=-lag")["groups"]] == list(zip(GROUPS, (18, 3)))
+    assert [scrape(ours)['penstock_group_lag_records{group="%s",topic="t"}' % group] for group in GROUPS] == [18, 3]
+    assert ours.get("/groups/" + GROUPS[0])["lag_s"] > 0
+    chart = "lag:" + GROUPS[0]
+    eventually(lambda: 18 in ours.get("/series?names=" + chart)["series"][chart], 60)
+
+
+def a_reset_moves_all_partitions() -> None:
+    for to, value, offset in (("earliest", None, 0), ("latest", None, 10), ("time", 5000, 10), ("time", -1, 0), ("time", 1007, 7)):
+        plan = reset(to=to, value=value)[1]
+        assert [one["new"] for one in plan["partitions"]] == [offset] * 3, (to, value, plan)
+    assert reset(to="time", value=1007, execute=True, digest=plan["digest"])[0] == 200
+    assert ours.get("/groups/" + GROUPS[0])["lag_records"] == 9
+
+
+def records_of_others_are_said_to_be_elsewhere() -> None:
+    status, problem = ours.ask("DELETE", "/topics/t/records", {"before": {str(LEADS[node]): 5 for node in (1, 2)}})
+    assert status == 503 and "broker 2 leads" in problem["detail"], problem
+    end = ours.get("/topics/t/records")[-1]["end"]
+    assert (end["found"], end["partitions_left_out"]) == (10, 2), end
+    assert "broker 3 leads" in ours.ask("POST", "/topics/t/records", {"partition": LEADS[3]})[1]["detail"]
+    assert {ours.ask("POST", "/topics/t/records", {"time_ms": ms})[1]["partition"] for ms in (1, 2, 3)} == {LEADS[1]}
+
+
+def a_silent_leader_prevents_a_reset_by_half() -> None:
+    cluster.brokers[2].process.send_signal(signal.SIGSTOP)
+    status, problem = reset(to="earliest")
+    assert status == 503 and "partition %d of t" % LEADS[2] in problem["detail"], problem
+    assert reset(to="earliest", topics={"t": [LEADS[1], LEADS[3]]})[1]["again"] == 14
+    lags = {one["partition"]: one["lag"] for one in ours.get("/groups/%s/offsets" % GROUPS[0])["partitions"]}
+    assert lags == {LEADS[1]: 6, LEADS[2]: None, LEADS[3]: 3}, lags
+
+
+if __name__ == "__main__":
+    with Cluster(session_ms=9000) as cluster:
+        ours = cluster.brokers[1] = Node(cluster, 1, ["penstock.http.listener=http://127.0.0.1:0"])
+        ours.start()
+        cluster.add(2).start()
+        cluster.add_apache(3)
+        run(lags_count_the_partitions_of_others, a_reset_moves_all_partitions, records_of_others_are_said_to_be_elsewhere,
+            a_silent_leader_prevents_a_reset_by_half)
