@@ -5,6 +5,7 @@
 
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define IDLE_CHECK_MS    1000
 #define OVERRUN_CHECK_MS 5
@@ -25,7 +26,7 @@ void conn_open(struct loop *loop, struct transport transport, const struct socka
     conn->transport = transport;
     conn->context = context;
     conn->data = data;
-    conn->peer = *peer;
+    memcpy(conn->peer, peer, sizeof conn->peer);
     conn->id = atomic_fetch_add(&conns_opened, 1) + 1;
     conn->active_us = clock_monotonic_us(loop->clock);
     conn->opened_us = conn->active_us;
@@ -47,6 +48,14 @@ void conn_open(struct loop *loop, struct transport transport, const struct socka
         loop_timer_start(loop, &loop->idle_timer, IDLE_CHECK_MS);
     conn_update_reading(conn);
     LOG_DEBUG("conn.open", "peer=%s loop=%u", conn->peer_text, loop->index);
+}
+
+static void leave_gate(const struct conn *conn)
+{
+    struct sockaddr_storage peer = {0};
+
+    memcpy(&peer, conn->peer, sizeof conn->peer);
+    gate_leave(conn->context->gate, &peer, conn->fate);
 }
 
 void conn_set_fate(struct conn *conn, enum conn_fate fate)
@@ -90,7 +99,7 @@ static void close_now(struct conn *conn)
     if (conn->pause == CONN_LEAVING)
         conn_discard_input(conn);
     transport_close(&conn->transport);
-    gate_leave(conn->context->gate, &conn->peer, conn->fate);
+    leave_gate(conn);
     conn_drop_pending(conn);
     if (conn->warming) { /* the worker still reads from the head slot's file */
         conn->gone = true;

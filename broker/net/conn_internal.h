@@ -9,6 +9,7 @@
 
 #include <event2/event.h>
 #include <event2/event_struct.h>
+#include <netinet/in.h>
 #include <sys/socket.h>
 
 #define FRAME_PREFIX_BYTES 4u
@@ -98,7 +99,7 @@ struct conn {
     struct list slots;
     unsigned slots_count;
     size_t unsent_bytes;
-    struct sockaddr_storage peer;
+    uint8_t peer[sizeof(struct sockaddr_in6)]; /* as much of its sockaddr_storage as is ever used */
     char peer_text[PEER_TEXT_BYTES];
     char host[PEER_HOST_BYTES];
     struct worker_job warm_job;
