@@ -280,7 +280,7 @@ check-sanitize: ## unit and integration tests under ASan+UBSan, unit and library
 
 KILLS   ?= 200
 CRASHES ?= 1000000
-soak: all unit-bins ## the tests that chance decides, for long: KILLS=200 under load, CRASHES=1000000 of each simulation (half an hour)
+soak: all unit-bins ## the tests that chance decides, for long: KILLS=200 under load, CRASHES=1000000 of a log, the other simulations in proportion (an hour)
 	PENSTOCK_KILLS=$(KILLS) PENSTOCK_STOPS=$(KILLS) PENSTOCK_CRASHES=$(CRASHES) tests/run --jobs $(JOBS) --timeout 86400 --build $(BUILD) \
 	    test_kill test_stop sim/
 

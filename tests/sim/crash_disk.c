@@ -580,7 +580,7 @@ void crash_disk_repeat(unsigned (*simulate)(uint64_t seed, const char *image), l
     char *image = temp_dir_make();
 
     if (wanted != NULL)
-        crashes = strtol(wanted, NULL, 10);
+        crashes = (strtol(wanted, NULL, 10) * crashes + CRASHES_USUAL - 1) / CRASHES_USUAL;
     logger_set_level(LOGGER_ERROR); /* cut tails are what this is about */
     while (crashes > 0) {
         fprintf(stderr, "PENSTOCK_SEED=%llu\n", (unsigned long long)seed);

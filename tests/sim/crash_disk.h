@@ -36,8 +36,9 @@ void crash_disk_image(const char *to, enum crash_kind kind, struct dice *dice);
 
 /* Runs simulate(seed, image) with one seed after the other until so many crashes were looked at; it returns
  * how many it made.  The seeds are the same each time: a failure speaks of what was changed since.
- * $PENSTOCK_CRASHES asks for another number and new seeds (make soak: millions), $PENSTOCK_SEED says where to
- * begin. */
+ * $PENSTOCK_CRASHES asks for new seeds and another number in the place of CRASHES_USUAL; a simulation with
+ * fewer, as its crashes take longer, keeps its share.  $PENSTOCK_SEED says where to begin. */
+#define CRASHES_USUAL 2500
 void crash_disk_repeat(unsigned (*simulate)(uint64_t seed, const char *image), long crashes);
 
 #endif

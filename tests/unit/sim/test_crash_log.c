@@ -19,7 +19,6 @@
 
 #include <cmocka.h>
 
-#define CRASHES_DEFAULT 2500
 #define BATCHES_MAX     8192u
 #define WARM_UP_APPENDS 2600 /* in a quarter of a second: the log gets a mapped tail */
 #define PRODUCER_ID     77
@@ -670,7 +669,7 @@ static unsigned simulate(uint64_t seed, const char *image)
 static void what_was_promised_survives_every_crash(void **state)
 {
     (void)state;
-    crash_disk_repeat(simulate, CRASHES_DEFAULT);
+    crash_disk_repeat(simulate, CRASHES_USUAL);
 }
 
 int main(void)
