@@ -1,5 +1,8 @@
 /* The newest records first: each round reads an older piece of every partition, and sends what it has found
- * in order of time. */
+ * in order of time.
+ *
+ * A search goes on below an offset, so within a partition offsets decide: a record counts as no older than
+ * those before it, whatever time its producer gave it. */
 #include "broker/admin/search.h"
 
 #include <stdlib.h>
@@ -20,6 +23,7 @@ struct found_record {
 struct round {
     uint32_t count;
     uint32_t limit;
+    int64_t latest_ms; /* in the piece that is being read */
     struct found_record at[];
 };
 
@@ -32,9 +36,12 @@ static bool keep_newest(struct search *search, struct search_source *source,
                         const struct record_batch_info *batch, const struct record *record)
 {
     struct round *round = search->round;
-    struct found_record one = {.time_ms = record->timestamp_ms, .offset = record->offset, .source = source};
+    struct found_record one = {.offset = record->offset, .source = source};
     uint32_t at = round->count;
 
+    if (record->timestamp_ms > round->latest_ms)
+        round->latest_ms = record->timestamp_ms;
+    one.time_ms = round->latest_ms;
     if (round->count == round->limit && !is_newer(&one, &round->at[round->count - 1]))
         return true;
     buf_init(&one.line, LINE_BYTES);
@@ -87,11 +94,13 @@ static void move_ends(struct search *search, bool was_full)
 
 static bool read_round(struct search *search, int64_t span)
 {
+    for (int32_t i = 0; i < search->source_count; i++)
+        search->sources[i].from = search->sources[i].high; /* if the search ends before it is read */
     for (int32_t i = 0; i < search->source_count; i++) {
         struct search_source *source = &search->sources[i];
         int64_t offset = source->high - source->low > span ? source->high - span : source->low;
 
-        source->from = source->high; /* if nothing of it is read */
+        search->round->latest_ms = INT64_MIN;
         while (offset < source->high && search_piece(search, source, &offset, source->high, keep_newest)) {
             if (!search_goes_on(search))
                 return false;
@@ -121,10 +130,13 @@ void search_newest(struct search *search)
     if (round != NULL)
         round->limit = search->limit;
     while (goes_on && is_anything_left(search)) {
+        bool was_full;
+
         round->count = 0;
         goes_on = read_round(search, span);
+        was_full = round->count == round->limit;
         send_round(search);
-        move_ends(search, round->limit == 0);
+        move_ends(search, was_full);
         goes_on = goes_on && search_goes_on(search);
         span = span < SPAN_MAX ? span * SPAN_GROWTH : span;
     }

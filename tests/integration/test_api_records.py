@@ -1,4 +1,5 @@
 """Records and groups at /api/v1: found, shown, produced and deleted; who reads them, and from where."""
+import random
 from groups import GroupClient
 from http_api import *
 
@@ -43,6 +44,22 @@ def records_are_found():
         assert broker.ask("GET", "/topics/t/records?" + query)[0] == 400, query
     assert broker.ask("GET", "/topics/t/records?partition=7")[0] == 404
     assert broker.ask("GET", "/topics/none/records")[0] == 404
+    broker.stop()
+
+
+def pages_of_the_newest_miss_nothing_whatever_the_times():
+    broker = HttpBroker("times").start()
+    client, dice = broker.client(), random.Random(1)
+    assert client.create_topic("t", 3, [("retention.ms", "-1")])[0] == 0
+    for i in range(60):
+        assert client.produce("t", batch([b"v"], 1000 + dice.randrange(30)), i % 3)[0] == 0
+    for query in ("limit=1", "limit=7", "limit=7&value=v"):
+        seen, place = [], "newest"
+        while place:
+            records, end = found(broker.get("/topics/t/records?%s&from=%s" % (query, quote(place))))
+            seen, place = seen + offsets(records), end["resume"]
+        for partition in range(3):
+            assert [offset for p, offset in seen if p == partition] == list(reversed(range(20))), (query, len(seen), seen)
     broker.stop()
 
 
@@ -170,4 +187,4 @@ def a_partition_moves_to_another_disk():
 
 
 run(a_partition_moves_to_another_disk, records_are_found, what_is_produced_is_shown_as_it_is, a_large_record_is_cut,
-    groups_are_shown_and_moved, a_topic_that_a_group_has_left_is_outside_its_lag)
+    groups_are_shown_and_moved, a_topic_that_a_group_has_left_is_outside_its_lag, pages_of_the_newest_miss_nothing_whatever_the_times)
