@@ -199,7 +199,8 @@ static void create_txn_topic(struct call *call)
                  options->transaction_state_log_segment_bytes, configs, sizeof configs / sizeof configs[0]);
 }
 
-/* Whether a coordinator is asked for that has no topic yet, by somebody who may know of it. */
+/* Whether a coordinator is asked for that has no topic yet, by somebody who may know of it.  The image
+ * has the topic while its logs are still being made; whoever asks then waits on the control thread, too. */
 static bool needs_topic(struct call *call)
 {
     const struct find_coordinator_request *request = call->request;
@@ -207,8 +208,10 @@ static bool needs_topic(struct call *call)
     int8_t key_type = request->key_type;
     bool is_allowed;
 
-    if ((key_type != KEY_GROUP && key_type != KEY_TRANSACTION) || image == NULL ||
-        topic_of_type(image, key_type) != NULL)
+    if ((key_type != KEY_GROUP && key_type != KEY_TRANSACTION) || image == NULL)
+        return false;
+    if (topic_of_type(image, key_type) != NULL &&
+        coordinator_partition_count(key_type == KEY_GROUP ? call->env->groups : call->env->txns) > 0)
         return false;
     is_allowed = call->version < 4 && authorize_key(call, request->key, key_type) == KAFKA_NONE;
     for (int32_t i = 0; i < request->coordinator_keys_count && !is_allowed; i++)

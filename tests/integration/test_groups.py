@@ -77,6 +77,20 @@ def the_offsets_topic_says_how_large_a_group_may_be():
         wait_for(lambda: synced() == error, "error %d" % error, 60)
 
 
+def a_coordinator_is_not_named_while_its_topic_is_made():
+    """librdkafka gives COORDINATOR_NOT_AVAILABLE for its committed offsets to the application."""
+    fresh = Broker("fresh", ["offsets.topic.num.partitions=300", "transaction.state.log.num.partitions=300"]).start()
+    first, second = fresh.client(), fresh.client()
+    for kind, topic, question in ((0, "__consumer_offsets", ("OffsetFetch", 7, {"groupId": "x", "topics": []})),
+                                  (1, "__transaction_state", ("EndTxn", 3, {"transactionalId": "x", "producerId": 1}))):
+        first.send_raw(first.frame(10, 1, string("x") + bytes([kind])))
+        wait_for(lambda topic=topic: any(name.startswith(topic) for name in os.listdir(fresh.dir)), "the first of its logs")
+        assert ask(second, "FindCoordinator", 2, {"key": "x", "keyType": kind})["errorCode"] == 0
+        assert ask(second, *question)["errorCode"] in (0, 14, 49), topic  # it loads, or knows no such producer
+        first.receive()
+    fresh.stop()
+
+
 run(members_join_and_get_what_the_leader_assigns, a_member_that_hangs_up_while_it_waits_does_no_harm,
-    the_offsets_topic_says_how_large_a_group_may_be)
+    the_offsets_topic_says_how_large_a_group_may_be, a_coordinator_is_not_named_while_its_topic_is_made)
 broker.stop()
