@@ -16,6 +16,8 @@
 #define RUNS_DEFAULT 1000
 #define CHAOS_MS     150000
 #define PEACE_MS     120000 /* then everybody must have everything */
+/* Followers of the model fetch once a tick: with less, one that is well is rightly dropped now and then. */
+#define PEACE_LAG_MS 3000
 
 static void fence_the_silent(void)
 {
@@ -215,11 +217,14 @@ static void run_seed(uint64_t seed)
     begin_run(seed);
     run_until(CHAOS_MS);
     world.peace = true;
+    if (world.lag_max_ms < PEACE_LAG_MS)
+        world.lag_max_ms = PEACE_LAG_MS;
     memset(world.cut_ms, 0, sizeof world.cut_ms);
     for (int i = 0; i < world.brokers; i++) {
         struct model_broker *broker = &world.broker[i];
 
         broker->paused_ms = 0;
+        broker->env.lag_max_ms = world.lag_max_ms;
         if (broker->failed && broker->up)
             model_broker_stop(broker, false);
     }
