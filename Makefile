@@ -284,7 +284,7 @@ soak: all unit-bins ## the tests that chance decides, for long: KILLS=200 under 
 	PENSTOCK_KILLS=$(KILLS) PENSTOCK_STOPS=$(KILLS) PENSTOCK_CRASHES=$(CRASHES) tests/run --jobs $(JOBS) --timeout 86400 --build $(BUILD) \
 	    test_kill test_stop sim/
 
-bench: all ## measure the broker beside Apache Kafka, and write the table of tests/bench/README.md (10 minutes, a quiet machine)
+bench: all ## measure the broker beside Apache Kafka, and write the table of tests/bench/README.md (15 minutes, a quiet machine)
 	tests/bench/run --build $(BUILD) --record
 
 check-clients: all unit-bins ## tests with other people's Kafka clients, as far as this machine has them

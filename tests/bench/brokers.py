@@ -1,5 +1,5 @@
 """Brokers to be measured, the machine's settings while it is done, and the programs built for it."""
-import os, platform, re, resource, shutil, signal, subprocess, sys, tempfile, time
+import contextlib, mmap, os, platform, re, resource, shutil, signal, subprocess, sys, tempfile, time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
@@ -9,6 +9,7 @@ from penstock import Client, Closed
 
 CONGESTION = "/proc/sys/net/ipv4/tcp_congestion_control"
 DELETE_SOON = "log.segment.delete.delay.ms=1000"  # what one pass has written must not fill the disk, nor load it in the next
+WARM_BYTES = 4 << 30
 RDKAFKA_SOURCE = "/usr/share/doc/librdkafka-dev/examples/rdkafka_performance.c"
 
 
@@ -30,6 +31,17 @@ class Clock:
     def total(self):
         """since the process began"""
         return time.clock_gettime(self.clock)
+
+
+def level_ground():
+    """Right before a load.  Nobody is to pay for somebody else's dirty pages, nor for memory that a virtual machine has handed back
+    to its host: the first touch of that costs three times as much as producing.  What is touched here stays for some seconds."""
+    os.sync()
+    size = min(WARM_BYTES, os.sysconf("SC_AVPHYS_PAGES") // 2 * mmap.PAGESIZE)
+    with mmap.mmap(-1, size, flags=mmap.MAP_PRIVATE) as memory:
+        with contextlib.suppress(OSError):  # a kernel without them
+            memory.madvise(mmap.MADV_HUGEPAGE)  # freed whole, as large folios need it
+        memory[::mmap.PAGESIZE] = bytes(size // mmap.PAGESIZE)
 
 
 class Conditions:
