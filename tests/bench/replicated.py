@@ -11,6 +11,7 @@ import argparse
 import json
 import os
 import re
+import signal
 import statistics
 import struct
 import subprocess
@@ -18,7 +19,7 @@ import sys
 import threading
 import time
 
-from brokers import HERE, ROOT, Clock, Conditions, Unavailable, build
+from brokers import HERE, ROOT, Clock, Conditions, Unavailable, build, level_ground
 from tables import number, record, table
 
 sys.path.insert(0, os.path.join(ROOT, "tests", "cluster"))
@@ -28,7 +29,8 @@ import penstock
 
 RECORD_BYTES = 1024
 REPLICATED = ["-r", "3", "-c", "min.insync.replicas=2"]
-SESSION = "broker.session.timeout.ms=9000"  # Kafka's default
+HEARTBEATS = "broker.heartbeat.interval.ms=2000"  # the default of both: a session ends 9 s after the last one
+DEATHS = [(signal.SIGKILL, True), (signal.SIGKILL, False), (signal.SIGSTOP, False)]
 
 
 class Failed(install.Failure):
@@ -48,7 +50,7 @@ class Three:
         self.cluster.start()
         for node in (1, 2, 3):
             if self.name == "penstock":
-                self.cluster.add(node).start()
+                self.cluster.add(node, [HEARTBEATS]).start()
             else:
                 self.cluster.add_apache(node, jvm=install.SERVER_JVM)
 
@@ -108,22 +110,24 @@ def acknowledges(port: int, topic: str) -> bool:
         client.close()
 
 
-def failover(three: Three, topic: str, restarts: bool) -> float:
-    """Milliseconds from kill -9 of the leader to the next record that all replicas in sync have.  restarts: a service manager
-    starts the dead process again at once; else nobody does until then."""
+def failover(three: Three, topic: str, death: signal.Signals, restarts: bool = False) -> float:
+    """Milliseconds from the leader's death to the next record that all replicas in sync have.  SIGSTOP stands for a loss of power:
+    nothing answers, and nothing is refused.  restarts: a service manager starts the dead process again at once."""
     leader = three.describe(topic)[0]["leader"]
     dead = three.brokers()[leader]
     # not of the dead one: while it starts again it takes connections and answers late, which would hold up this loop
     ports = [broker.port for node, broker in three.brokers().items() if node != leader]
-    dead.process.kill()
+    dead.process.send_signal(death)
     began = time.monotonic()
-    dead.process.wait()
     restart = threading.Thread(target=dead.start)
     if restarts:
+        dead.process.wait()
         restart.start()
     nodes.eventually(lambda: any(acknowledges(port, topic) for port in ports), 60, "another leader")
     taken = (time.monotonic() - began) * 1000
     if not restarts:
+        dead.process.kill()
+        dead.process.wait()
         restart.start()
     restart.join()
     nodes.eventually(lambda: three.in_sync(topic), 90, "the killed broker in sync again")
@@ -157,6 +161,7 @@ def seconds_until_in_sync(three: Three, topic: str) -> float:
 
 MEASURES = [("produce 1 KB, acks=all", "CPU-s/GB", 0.33), ("acknowledged, p50", "ms", None), ("acknowledged, p99", "ms", None),
             ("kill -9 to the next acknowledgement", "ms", None), ("the same, and nobody starts it again", "ms", None),
+            ("a machine falls silent, to the next acknowledgement", "ms", None),
             ("catching up", "MB/s", None), ("acknowledged meanwhile, p99", "ms", None)]
 
 
@@ -164,10 +169,10 @@ def one_pass(three: Three, rdkafka: str, options: argparse.Namespace, turn: int)
     topic = "bench-%d" % turn
     three.create(topic, 3)
     three.create(topic + "-one", 1)
-    os.sync()  # nobody pays for somebody else's dirty pages
+    level_ground()
     cpu = cost(three, rdkafka, topic, options.records)
     steady = latency(three, topic + "-one", options.records // 100)
-    return [cpu, steady["p50"], steady["p99"], *(failover(three, topic + "-one", restarts) for restarts in (True, False)),
+    return [cpu, steady["p50"], steady["p99"], *(failover(three, topic + "-one", *death) for death in DEATHS),
             *catch_up(three, rdkafka, topic, 3 * options.records)]
 
 
