@@ -7,7 +7,7 @@
 
 The requests are those that the page sends while it is looked at. Processor time is that of the broker's process, so that others on
 the machine disturb little; producers' latency is measured by turns with and without a search, and does move with what else runs."""
-import argparse, http.client, json, os, statistics, subprocess, sys, threading, time
+import argparse, glob, http.client, json, os, statistics, subprocess, sys, threading, time
 
 from brokers import HERE, ROOT, Clock, Conditions, Penstock, Unavailable
 import kafka
@@ -107,18 +107,31 @@ def produce_p99(options, conditions, broker):
     return json.loads(out)["latency_ms"]["p99"]
 
 
+def cached_mb(files):
+    """of these files, in the page cache; Debian has fincore in util-linux-extra"""
+    return sum(map(int, subprocess.check_output(["fincore", "--bytes", "--noheadings", "--output", "RES", *files]).split())) / 1e6
+
+
+def evict(files):
+    for name in files:
+        with open(name, "rb") as f:
+            os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
 def beside_searches(options, conditions, broker):
     penstock(options, conditions, broker, "topics", "create", "large", "steady", "-p", "1", "-q")
     penstock(options, conditions, broker, "perf", "produce", "-t", "large", "-n", str(int(options.gigabytes * 1e9 / RECORD_BYTES)),
              "-s", str(RECORD_BYTES), "-q")
     os.sync()
-    alone, beside, read_bytes = [], [], 0
+    segments = sorted(glob.glob(os.path.join(broker.folder, "large-0", "*.log")))
+    evict(segments[:-1])  # as in a topic that is larger than the memory
+    alone, beside, read_bytes, cached = [], [], 0, cached_mb(segments)
     for _ in range(options.passes):
         alone.append(produce_p99(options, conditions, broker))
         with Searches(broker) as searches:
             beside.append(produce_p99(options, conditions, broker))
         read_bytes += searches.read_bytes
-    return alone, beside, read_bytes
+    return alone, beside, read_bytes, (cached, cached_mb(segments))
 
 
 def spread(values):
@@ -128,7 +141,7 @@ def spread(values):
 def measure(options, conditions, broker):
     rows = [["what", "unit", "a small broker", "{:,} partitions".format(options.topics * PARTITIONS)]]
     broker.start()
-    alone, beside, read_bytes = beside_searches(options, conditions, broker)
+    alone, beside, read_bytes, cached = beside_searches(options, conditions, broker)
     columns = []
     for large in (False, True):
         if large:
@@ -143,7 +156,8 @@ def measure(options, conditions, broker):
             column.update({(name, "CPU-ms"): number(cpu_ms), (name, "ms until it is there"): number(wait_ms), (name, "KB"): number(length / 1000)})
         columns.append(column)
     rows += [[*key, columns[0][key], columns[1][key]] for key in columns[0]]
-    rows += [["producers' p99 at 1,000/s, alone", "ms", spread(alone), ""], ["the same beside a search", "ms", spread(beside), ""]]
+    rows += [["producers' p99 at 1,000/s, alone", "ms", spread(alone), ""], ["the same beside a search", "ms", spread(beside), ""],
+             ["of the searched topic in the page cache, before / after", "MB", " / ".join(map(number, cached)), ""]]
     return "%s\n\n%s. Searches read %.1f GB in %d passes of %d s." % (table(rows), conditions.describe(), read_bytes / 1e9, options.passes,
                                                                     options.records // 1000)
 
