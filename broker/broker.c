@@ -1,5 +1,6 @@
 #include "broker/broker_internal.h"
 
+#include "broker/admin/bookmarks.h"
 #include "broker/admin/http.h"
 #include "broker/admin/routes.h"
 #include "broker/api/fetch_session.h"
@@ -160,6 +161,10 @@ static enum pst_status start_http(struct broker *broker, struct buf *messages)
 {
     struct http_settings settings = {.options = broker->options, .health = &broker->health};
 
+    broker->admin =
+        (struct admin){.api = &broker->api, .network = &broker->network, .bookmarks = bookmarks_new()};
+    if (broker->admin.bookmarks == NULL)
+        return PST_NOMEM;
     settings.routes = admin_routes(&settings.route_count);
     return http_server_start(&settings, &broker->http, messages);
 }
@@ -225,7 +230,6 @@ static enum pst_status start_parts(struct broker *broker, struct buf *messages)
         status = network_start(&broker->network);
     if (status != PST_OK)
         return status;
-    broker->admin = (struct admin){.api = &broker->api, .network = &broker->network};
     broker->health.state = HEALTH_SERVING;
     http_server_serve(broker->http, &broker->admin);
     return PST_OK;
@@ -362,6 +366,7 @@ enum pst_status broker_stop(struct broker *broker)
     logins_free(broker->api.logins);
     producer_ids_free(broker->api.producer_ids);
     http_server_stop(broker->http);
+    bookmarks_free(broker->admin.bookmarks);
     options_free(&broker->file_options);
     free(broker);
     return status;

@@ -3,11 +3,13 @@
 #define PENSTOCK_BROKER_ADMIN_ADMIN_H
 
 struct api_env;
+struct bookmarks;
 struct network;
 
 struct admin {
     struct api_env *api;
     struct network *network;
+    struct bookmarks *bookmarks;
 };
 
 #endif

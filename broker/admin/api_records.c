@@ -3,6 +3,7 @@
 #include "broker/admin/admin.h"
 #include "broker/admin/api_read.h"
 #include "broker/admin/api_topics.h"
+#include "broker/admin/bookmarks.h"
 #include "broker/admin/search.h"
 #include "broker/admin/topic_facts.h"
 #include "broker/api/api_env.h"
@@ -72,31 +73,46 @@ static bool add_sources(struct search *search, const struct metadata_topic *topi
 
 /* ---- where it begins ---- */
 
-/* "0=12,3=7" as an earlier answer gave it: the other partitions are done. */
+struct place {
+    int64_t partition;
+    int64_t offset;
+};
+
+static bool read_place(struct str text, struct place *ret)
+{
+    const char *sign = memchr(text.at, '=', text.length);
+    size_t length = sign == NULL ? 0 : (size_t)(sign - text.at);
+
+    return sign != NULL && str_parse_i64(str_of_bytes(text.at, length), &ret->partition) &&
+           str_parse_i64(str_of_bytes(sign + 1, text.length - length - 1), &ret->offset) && ret->offset >= 0;
+}
+
+static void resume_source(const struct search *search, struct search_source *source, int64_t offset)
+{
+    if (search->newest)
+        source->high = offset < source->low ? source->low : offset < source->high ? offset : source->high;
+    else if (offset > source->low)
+        source->low = offset;
+}
+
+/* "0=12,3=7" as an earlier answer gave it, partitions ascending: the others are done. */
 static bool resume_sources(struct search *search, struct str places)
 {
-    struct str place;
+    struct str rest = str_items(places);
+    struct place place = {.partition = -1};
+    struct str text;
 
     for (int32_t i = 0; i < search->source_count; i++) {
         struct search_source *source = &search->sources[i];
-        int64_t partition, offset;
-        bool named = false;
+        int64_t done = search->newest ? source->low : source->high;
 
-        for (struct str rest = str_items(places); !named && str_next_item(&rest, &place);) {
-            const char *sign = memchr(place.at, '=', place.length);
-            size_t length = sign == NULL ? place.length : (size_t)(sign - place.at);
+        while (place.partition < source->partition && str_next_item(&rest, &text)) {
+            int64_t before = place.partition;
 
-            if (sign == NULL || !str_parse_i64(str_of_bytes(place.at, length), &partition) ||
-                !str_parse_i64(str_of_bytes(sign + 1, place.length - length - 1), &offset) || offset < 0)
+            if (!read_place(text, &place) || place.partition <= before)
                 return false;
-            named = partition == source->partition;
         }
-        if (!named)
-            offset = search->newest ? source->low : source->high;
-        if (search->newest)
-            source->high = offset < source->high ? offset : source->high;
-        else
-            source->low = offset > source->low ? offset : source->low;
+        resume_source(search, source, place.partition == source->partition ? place.offset : done);
     }
     return true;
 }
@@ -165,8 +181,19 @@ static bool read_until(struct search *search, struct str until)
 static bool read_places(struct search *search)
 {
     const struct http_query *query = &search->call->query;
+    struct str from = http_query_find(query, "from");
+    struct str id_text;
+    struct uuid id;
 
-    if (!place_sources(search, http_query_find(query, "from"))) {
+    if (has_start(from, "kept:", &id_text) && uuid_parse(id_text, &id)) {
+        from = bookmarks_find(search->call->admin->bookmarks, search->topic, &id, search->call->arena);
+        if (str_is_null(from)) {
+            http_problem(search->call, 410, NULL, "from",
+                         "where this search has paused is no longer known: begin it again");
+            return false;
+        }
+    }
+    if (!place_sources(search, from)) {
         http_problem(search->call, 400, NULL, "from",
                      "newest, oldest, end, an offset, t and a time in ms, or what an answer gave as resume");
         return false;

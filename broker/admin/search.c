@@ -1,6 +1,7 @@
 #include "broker/admin/search.h"
 
 #include "broker/admin/admin.h"
+#include "broker/admin/bookmarks.h"
 #include "broker/admin/json_out.h"
 #include "broker/admin/record_json.h"
 #include "broker/api/api_env.h"
@@ -14,7 +15,7 @@
 #define TELL_US          1000000
 #define PAUSE_US         200000 /* between two looks for new records */
 #define INFLATED_MAX     (256u << 20)
-#define RESUME_BYTES_MAX 4096u
+#define RESUME_BYTES_MAX 2048u /* escaped, it has to fit into the head of a request */
 
 static _Atomic uint64_t all_read_bytes;
 
@@ -26,6 +27,11 @@ uint64_t search_read_bytes(void)
 static int64_t search_time_us(const struct search *search)
 {
     return clock_monotonic_us(search->call->admin->api->clock);
+}
+
+int64_t search_age_us(const struct search *search)
+{
+    return search_time_us(search) - search->began_us;
 }
 
 /* ---- what has been found ---- */
@@ -79,10 +85,12 @@ static void put_progress(const struct search *search)
 }
 
 /* For the parameter `from` of a search that goes on where this one has ended; null: there is nothing left, or
- * too many partitions to name. */
+ * no memory. */
 static struct str resume_text(const struct search *search, struct buf *text)
 {
     const char *separator = search->newest ? "newest:" : "at:";
+    char id_text[UUID_TEXT_LENGTH + 1];
+    struct uuid id;
 
     for (int32_t i = 0; i < search->source_count; i++) {
         const struct search_source *source = &search->sources[i];
@@ -93,7 +101,16 @@ static struct str resume_text(const struct search *search, struct buf *text)
                    search->newest ? source->high : source->low);
         separator = ",";
     }
-    return text->length == 0 || text->status != PST_OK ? str_null() : buf_view(text);
+    if (text->length == 0 || text->status != PST_OK)
+        return str_null();
+    if (text->length <= RESUME_BYTES_MAX)
+        return buf_view(text);
+    if (!bookmarks_add(search->call->admin->bookmarks, search->topic, buf_view(text), &id))
+        return str_null();
+    uuid_format(&id, id_text);
+    text->length = 0;
+    buf_printf(text, "kept:%s", id_text);
+    return buf_view(text);
 }
 
 static void put_end(const struct search *search)
@@ -101,7 +118,7 @@ static void put_end(const struct search *search)
     struct buf *to = &search->call->answer;
     struct buf resume;
 
-    buf_init(&resume, RESUME_BYTES_MAX);
+    buf_init(&resume, BOOKMARK_BYTES_MAX);
     json_open(to, NULL, '{');
     json_open(to, "end", '{');
     json_put_text(to, "reason", str_of(search->reason));
@@ -119,7 +136,7 @@ bool search_goes_on(struct search *search)
     int64_t wait_us = pace_wait_us(&search->pace, now, 0, BYTES_PER_SECOND);
 
     if (search->reason == NULL && search->found >= search->limit)
-        search->reason = search->limit == SEARCH_FOUND_MAX ? "hits" : "limit";
+        search->reason = search->limit >= SEARCH_FOUND_MAX ? "hits" : "limit";
     else if (search->reason == NULL && search->read_bytes >= SEARCH_BYTES_MAX)
         search->reason = "bytes";
     else if (search->reason == NULL && now - search->began_us >= SEARCH_SECONDS * INT64_C(1000000))
@@ -145,17 +162,26 @@ static bool is_wanted(struct search *search, const struct record *record, int64_
            record_filter_fits(&search->filter, record);
 }
 
+static void note_failure(struct search *search, struct search_source *source)
+{
+    search->left_out += !source->failed;
+    source->failed = true;
+}
+
 /* False: fn wants no more; *offset is after the last record it has seen. */
 static bool read_batch(struct search *search, struct search_source *source, int64_t *offset, int64_t end,
                        const struct record_batch_info *info, const uint8_t *bytes, search_fn fn)
 {
     struct record_walker *walker;
     struct record record;
+    enum pst_status status = record_walker_open(bytes, info->size_bytes, INFLATED_MAX, &walker);
     bool goes_on = true;
 
-    if (record_walker_open(bytes, info->size_bytes, INFLATED_MAX, &walker) != PST_OK)
-        return true; /* nobody else can read it either */
-    while (goes_on && record_walker_next(walker, &record) == PST_OK) {
+    if (status != PST_OK) {
+        note_failure(search, source);
+        return true;
+    }
+    while (goes_on && (status = record_walker_next(walker, &record)) == PST_OK) {
         if (!is_wanted(search, &record, *offset, end))
             continue;
         goes_on = fn(search, source, info, &record);
@@ -163,6 +189,8 @@ static bool read_batch(struct search *search, struct search_source *source, int6
             *offset = record.offset + 1;
     }
     record_walker_close(walker);
+    if (status != PST_OK && status != PST_EOF)
+        note_failure(search, source);
     return goes_on;
 }
 
@@ -209,20 +237,14 @@ bool search_piece(struct search *search, struct search_source *source, int64_t *
     source->trail = scan.trail;
     record_scan_end(&scan);
     partition_unref(partition);
-    return status == PST_OK || status == PST_OUT_OF_RANGE;
+    if (status == PST_OK || status == PST_OUT_OF_RANGE)
+        return true;
+    if (status != PST_EOF)
+        note_failure(search, source);
+    return false;
 }
 
 /* ---- from the beginning on ---- */
-
-static void follow_ends(struct search *search)
-{
-    bool waits = true;
-
-    for (int32_t i = 0; i < search->source_count; i++)
-        waits = waits && search->sources[i].low >= search->sources[i].high;
-    if (waits)
-        usleep(PAUSE_US);
-}
 
 static void search_forward(struct search *search)
 {
@@ -243,7 +265,7 @@ static void search_forward(struct search *search)
                 return;
         }
         if (search->follow && !left)
-            follow_ends(search);
+            usleep(PAUSE_US);
     }
     search->reason = "end";
 }
@@ -254,9 +276,11 @@ void search_run(struct search *search)
     search->told_us = search->began_us;
     search->pace.at_us = search->began_us;
     http_stream_begin(search->call, "application/x-ndjson");
+    if (search->newest && search->follow)
+        search_tail(search);
     if (search->newest)
         search_newest(search);
-    else
+    else if (search->reason == NULL)
         search_forward(search);
     put_end(search);
     record_filter_free(&search->filter);

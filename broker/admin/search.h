@@ -25,6 +25,7 @@ struct search_source {
     int64_t total;    /* offsets there were at first */
     int64_t returned; /* of the newest: the lowest offset that was sent in this round; -1: none */
     int64_t from;     /* of the newest: where this round has begun */
+    bool failed;      /* something could not be read */
     struct scan_trail trail;
 };
 
@@ -34,7 +35,7 @@ struct search {
     struct record_filter filter;
     struct search_source *sources; /* in the arena */
     int32_t source_count;
-    int32_t left_out; /* partitions that are wanted, but offline or without a replica here */
+    int32_t left_out; /* partitions that are wanted, but offline, damaged or without a replica here */
     size_t bytes_max;
     int64_t until_ms; /* records later than this are left out */
     uint32_t limit;
@@ -67,10 +68,16 @@ bool search_piece(struct search *search, struct search_source *source, int64_t *
 /* Between two pieces: tells how far it is, waits its turn, looks at the limits.  False: it is over. */
 bool search_goes_on(struct search *search);
 
+/* Since the search has begun. */
+int64_t search_age_us(const struct search *search);
+
 /* What all searches have read since the start.  Any thread. */
 uint64_t search_read_bytes(void);
 
 /* search_newest.c: the newest records first. */
 void search_newest(struct search *search);
+/* What a follower sees first: the last records, as far as a short look finds them, the newest last.  They do
+ * not count against the limit.  Afterwards the search stands at the ends that it has begun with. */
+void search_tail(struct search *search);
 
 #endif

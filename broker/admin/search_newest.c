@@ -10,6 +10,7 @@
 #define SPAN_FILTERED 1000 /* offsets of each partition, where most records are not looked for */
 #define SPAN_GROWTH   4
 #define SPAN_MAX      (INT64_C(1) << 40)
+#define TAIL_US       500000 /* after which a follower looks no further back */
 #define LINE_BYTES    (64u << 20)
 
 struct found_record {
@@ -110,26 +111,44 @@ static bool read_round(struct search *search, int64_t span)
     return true;
 }
 
-static bool is_anything_left(const struct search *search)
+/* More than `span` offsets of some partition. */
+static bool is_more_left(const struct search *search, int64_t span)
 {
     for (int32_t i = 0; i < search->source_count; i++) {
-        if (search->sources[i].low < search->sources[i].high)
+        if (search->sources[i].high - search->sources[i].low > span)
             return true;
     }
     return false;
 }
 
+static int64_t first_span(const struct search *search)
+{
+    return record_filter_is_empty(&search->filter) ? (int64_t)search->limit : SPAN_FILTERED;
+}
+
+static int64_t wider_span(int64_t span)
+{
+    return span < SPAN_MAX ? span * SPAN_GROWTH : span;
+}
+
+/* NULL: the search is over. */
+static struct round *new_round(struct search *search)
+{
+    search->round = calloc(1, sizeof *search->round + search->limit * sizeof search->round->at[0]);
+    if (search->round == NULL)
+        search->reason = "out of memory";
+    else
+        search->round->limit = search->limit;
+    return search->round;
+}
+
 void search_newest(struct search *search)
 {
-    int64_t span = record_filter_is_empty(&search->filter) ? (int64_t)search->limit : SPAN_FILTERED;
-    struct round *round = calloc(1, sizeof *round + search->limit * sizeof round->at[0]);
+    struct round *round = new_round(search);
+    int64_t span = first_span(search);
     bool goes_on = round != NULL;
 
-    search->round = round;
-    search->reason = round == NULL ? "out of memory" : NULL;
-    if (round != NULL)
-        round->limit = search->limit;
-    while (goes_on && is_anything_left(search)) {
+    while (goes_on && is_more_left(search, 0)) {
         bool was_full;
 
         round->count = 0;
@@ -138,9 +157,34 @@ void search_newest(struct search *search)
         send_round(search);
         move_ends(search, was_full);
         goes_on = goes_on && search_goes_on(search);
-        span = span < SPAN_MAX ? span * SPAN_GROWTH : span;
+        span = wider_span(span);
     }
     if (search->reason == NULL)
         search->reason = "end";
     free(round);
+}
+
+void search_tail(struct search *search)
+{
+    struct round *round = new_round(search);
+    bool looks_on = round != NULL;
+
+    for (int64_t span = first_span(search); looks_on; span = wider_span(span)) {
+        looks_on = read_round(search, span) && round->count < round->limit && is_more_left(search, span) &&
+                   search_age_us(search) < TAIL_US;
+        while (round->count > 0) {
+            struct buf *line = &round->at[--round->count].line;
+
+            if (!looks_on) { /* else the next round finds it again */
+                buf_append_str(&search->call->answer, buf_view(line));
+                search->found++;
+                search->limit++;
+            }
+            buf_free(line);
+        }
+    }
+    free(round);
+    search->newest = false;
+    for (int32_t i = 0; i < search->source_count; i++)
+        search->sources[i].low = search->sources[i].high;
 }

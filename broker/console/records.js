@@ -22,18 +22,6 @@ function useSearch(topic) {
     let fresh = { rows: [], found: 0 };
     let last = null;
     let timer = 0;
-    const path = (from, more) => `${api`topics/${topic}/records`}${query({ ...asked, from, ...more })}`;
-    // A follower's stream begins at the end.  What is there already is read once that has begun, so nothing is missed.
-    let missing = asked.follow && asked.from === 'newest';
-    const showEarlier = async () => {
-      const earlier = [];
-      await readLines(path('newest', { follow: null }), mine.signal, ({ record }) => record && earlier.push(record));
-      setState((old) => {
-        const seen = new Set(old.rows.map(place));
-        const rows = earlier.filter((record) => !seen.has(place(record)));
-        return { ...old, found: old.found + rows.length, rows: [...old.rows, ...rows].slice(0, ROWS_MAX) };
-      });
-    };
     const show = (more) => {
       clearTimeout(timer);
       timer = 0;
@@ -50,9 +38,7 @@ function useSearch(topic) {
     };
     setState((old) => (goesOn ? { ...old, runs: true, end: null, problem: null } : { ...NOTHING, runs: true }));
     try {
-      await readLines(missing ? path('end', { limit: ROWS_MAX }) : path(asked.from), mine.signal, ({ record, progress, end }) => {
-        if (missing) showEarlier().catch(() => {}); // the stream says what is wrong
-        missing = false;
+      await readLines(`${api`topics/${topic}/records`}${query(asked)}`, mine.signal, ({ record, progress, end }) => {
         if (record) {
           fresh.rows.push(record);
           fresh.found++;
@@ -195,7 +181,7 @@ export function Records({ names: [topic], values }) {
     <${Search} topic=${topic} values=${values} runs=${runs} stop=${search.stop} again=${start} />
     <${Refused} problem=${problem} again=${start} />
     <p class="outcome dim" role="status">${outcome({ ...search, progress }, asked.follow)}</p>
-    ${end?.partitions_left_out > 0 && html`<p class="note">Not searched: ${plural(end.partitions_left_out, 'partition')}, offline or on other brokers.</p>`}
+    ${end?.partitions_left_out > 0 && html`<p class="note">Not searched, or not to the end: ${plural(end.partitions_left_out, 'partition')}, offline, damaged or on other brokers.</p>`}
     ${rows.length > 0 && html`<${Table} caption="Records" columns=${columns(topic)} rows=${rows} id=${place} />`}
     ${!runs && !problem && end && !rows.length && !end.resume && !end.partitions_left_out && end.reason !== 'stopped' && html`<${Nothing} topic=${topic} filtered=${filtered} />`}
     ${!runs && end?.resume && html`<div class="pages"><button type="button" onClick=${() => search.run({ ...asked, from: end.resume }, true)}>Go on</button>

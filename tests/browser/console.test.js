@@ -62,13 +62,13 @@ test('search records', () =>
 
 test('follow a topic', () =>
   inPage('topics/payments', async (page) => {
-    const produce = (text) => daemon.command(['produce', '-t', 'payments'], text);
+    const produce = (text) => daemon.command(['produce', '-t', 'payments', '-p', '1'], text);
     produce('first\n');
     await page.getByRole('link', { name: 'Follow' }).click();
-    await page.getByRole('cell', { name: 'first' }).waitFor();
-    produce('second\nthird\n');
+    await page.getByText('waiting for more').waitFor();
+    produce('second\nthird\n'); // at once: these are both new and among the last
     await page.getByText('3 records, waiting for more').waitFor();
-    assert.match(await page.getByRole('row').nth(1).innerText(), /third/);
+    assert.deepEqual(await page.getByRole('cell', { name: /first|second|third/ }).allInnerTexts(), ['third', 'second', 'first']);
     await button(page, 'Stop').click();
     await page.getByText('3 records; stopped').waitFor();
   }));

@@ -40,7 +40,7 @@ def records_are_found():
     assert offsets(found(broker.get("/topics/t/records?from=oldest&until=t1001"))[0]) == [(0, 0), (1, 0)]
     assert found(broker.get("/topics/t/records?from=end"))[0] == []
     for query in ("from=x", "until=x", "limit=0", "limit=501", "match=x", "match=regex&value=(", "path=a&equals=1", "path=%24.a",
-                  "max_bytes=-1", "from=at:1", "from=newest:x=1"):
+                  "max_bytes=-1", "from=at:1", "from=newest:x=1", "from=at:0=1,0=2", "from=kept:x"):
         assert broker.ask("GET", "/topics/t/records?" + query)[0] == 400, query
     assert broker.ask("GET", "/topics/t/records?partition=7")[0] == 404
     assert broker.ask("GET", "/topics/none/records")[0] == 404
@@ -60,6 +60,65 @@ def pages_of_the_newest_miss_nothing_whatever_the_times():
             seen, place = seen + offsets(records), end["resume"]
         for partition in range(3):
             assert [offset for p, offset in seen if p == partition] == list(reversed(range(20))), (query, len(seen), seen)
+    broker.stop()
+
+
+def a_follower_sees_the_last_records_and_then_each_new_one_once():
+    broker = HttpBroker("follow").start()
+    client = broker.client()
+    assert client.create_topic("t", 2, [("retention.ms", "-1")])[0] == 0
+    assert client.produce("t", batch([b"rare"] + [b"v"] * 5000, 1), 1) == (0, 0)  # further back than a first look goes
+    for i in range(4):
+        assert client.produce("t", batch([b"v"], 100000 + i), i % 2)[0] == 0
+    for query, last in (("limit=3", [(1, 5001), (0, 1), (1, 5002)]), ("limit=3&value=rare&partition=1", [(1, 0)])):
+        connection = http.client.HTTPConnection("127.0.0.1", broker.http_port, timeout=60)
+        connection.request("GET", "/api/v1/topics/t/records?follow=1&" + query)
+        lines = map(json.loads, connection.getresponse())
+        records = (line["record"] for line in lines if "record" in line)
+        assert offsets(next(records) for _ in last) == last
+        partition = 1 if "partition" in query else 0
+        error, base = client.produce("t", batch([b"rare"] * 4), partition)
+        new, end = found(list(lines))
+        assert offsets(new) == [(partition, base + i) for i in range(3)] and end["reason"] == "limit", (error, new, end)
+        assert offsets(found(broker.get("/topics/t/records?from=" + quote(end["resume"])))[0]) == [(partition, base + 3)]
+    broker.stop()
+
+
+def a_search_goes_on_among_many_partitions():
+    broker = HttpBroker("many").start()
+    client, count = broker.client(), 700
+    assert client.create_topic("t", count)[0] == 0 and client.create_topic("other")[0] == 0
+    for partition in range(count):
+        assert client.produce("t", batch([b"v"]), partition) == (0, 0)
+    for first in ("newest", "oldest"):
+        seen, places = [], [first]
+        while places[-1]:
+            records, end = found(broker.get("/topics/t/records?limit=100&from=" + quote(places[-1])))
+            seen, places = seen + offsets(records), places + [end["resume"]]
+        assert sorted(seen) == [(partition, 0) for partition in range(count)], (first, len(seen))
+    kept = places[1]
+    assert kept.startswith("kept:") and broker.ask("GET", "/topics/other/records?from=" + kept)[0] == 410
+    assert found(broker.get("/topics/t/records?limit=1&from=" + kept))[0][0]["partition"] == 100
+    for _ in range(16):
+        broker.get("/topics/t/records?limit=1&from=oldest")
+    assert broker.ask("GET", "/topics/t/records?from=" + kept)[0] == 410
+    broker.stop()
+
+
+def a_search_says_that_it_met_damage():
+    broker = HttpBroker("damage").start()
+    client, size = broker.client(), len(batch([b"v" * 5000]))
+    assert client.create_topic("t", 3)[0] == 0
+    for partition in [0, 1, 2] * 4:
+        assert client.produce("t", batch([b"v" * 5000]), partition)[0] == 0
+    for partition, position in ((0, size + 16), (1, size + 61)):  # the magic of a batch, the length of a record
+        with open("%s/t-%d/%020d.log" % (broker.dir, partition, 0), "r+b") as segment:
+            segment.seek(position)
+            segment.write(b"\x7f")
+    for first in ("oldest", "newest"):
+        records, end = found(broker.get("/topics/t/records?from=" + first))
+        assert end["partitions_left_out"] == 2, (first, end)
+        assert [sorted(offset for p, offset in offsets(records) if p == partition) for partition in (1, 2)] == [[0, 2, 3], [0, 1, 2, 3]]
     broker.stop()
 
 
@@ -187,4 +246,5 @@ def a_partition_moves_to_another_disk():
 
 
 run(a_partition_moves_to_another_disk, records_are_found, what_is_produced_is_shown_as_it_is, a_large_record_is_cut,
-    groups_are_shown_and_moved, a_topic_that_a_group_has_left_is_outside_its_lag, pages_of_the_newest_miss_nothing_whatever_the_times)
+    groups_are_shown_and_moved, a_topic_that_a_group_has_left_is_outside_its_lag, pages_of_the_newest_miss_nothing_whatever_the_times,
+    a_follower_sees_the_last_records_and_then_each_new_one_once, a_search_goes_on_among_many_partitions, a_search_says_that_it_met_damage)
