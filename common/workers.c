@@ -42,40 +42,51 @@ static struct worker_job *next_job(struct workers *workers)
     LIST_FOR_EACH (link, &workers->queue) {
         struct worker_job *job = CONTAINER_OF(link, struct worker_job, link);
 
-        if (!lane_is_busy(workers, job->lane)) {
-            list_remove(&job->link);
+        if (!lane_is_busy(workers, job->lane))
             return job;
-        }
     }
     return NULL;
+}
+
+static void wake_one(struct workers *workers)
+{
+    if (workers->started > workers->thread_count)
+        pthread_cond_broadcast(&workers->work); /* a single signal may reach one that takes no jobs */
+    else
+        pthread_cond_signal(&workers->work);
 }
 
 static void *worker_main(void *arg)
 {
     struct worker_start start = *(struct worker_start *)arg;
     struct workers *workers = start.workers;
+    bool has_freed_lane = false;
 
     free(arg);
     pthread_mutex_lock(&workers->lock);
     for (;;) {
         struct worker_job *job = start.index < workers->thread_count ? next_job(workers) : NULL;
 
+        if (job != NULL) {
+            list_remove(&job->link);
+            workers->lanes_busy[start.index] = job->lane;
+        }
+        if (has_freed_lane && next_job(workers) != NULL) /* mostly this thread has taken what waited */
+            wake_one(workers);
+        has_freed_lane = false;
         if (job == NULL) {
             if (workers->stopping && (list_is_empty(&workers->queue) || start.index >= workers->thread_count))
                 break;
             pthread_cond_wait(&workers->work, &workers->lock);
             continue;
         }
-        workers->lanes_busy[start.index] = job->lane;
         pthread_mutex_unlock(&workers->lock);
         job->run(job);
         pthread_mutex_lock(&workers->lock);
         if (--workers->backlog == 0)
             pthread_cond_broadcast(&workers->idle);
-        if (workers->lanes_busy[start.index] != 0) {
-            workers->lanes_busy[start.index] = 0;
-            pthread_cond_broadcast(&workers->work); /* another thread may wait for the lane */
-        }
+        has_freed_lane = workers->lanes_busy[start.index] != 0;
+        workers->lanes_busy[start.index] = 0;
     }
     pthread_cond_broadcast(&workers->work);
     pthread_mutex_unlock(&workers->lock);
@@ -156,10 +167,7 @@ void workers_submit(struct workers *workers, struct worker_job *job)
     pthread_mutex_lock(&workers->lock);
     list_push_back(&workers->queue, &job->link);
     workers->backlog++;
-    if (workers->started > workers->thread_count)
-        pthread_cond_broadcast(&workers->work); /* a single signal may reach one that takes no jobs */
-    else
-        pthread_cond_signal(&workers->work);
+    wake_one(workers);
     pthread_mutex_unlock(&workers->lock);
 }
 

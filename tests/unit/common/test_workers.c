@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/resource.h>
 
 #include <cmocka.h>
 
@@ -127,6 +128,34 @@ static void jobs_without_a_lane_run_side_by_side_past_a_busy_lane(void **state)
     workers_free(workers);
 }
 
+static long sleeps_so_far(void)
+{
+    struct rusage usage;
+
+    assert_int_equal(getrusage(RUSAGE_SELF, &usage), 0);
+    return usage.ru_nvcsw;
+}
+
+/* Each would go to sleep again, for nothing. */
+static void the_end_of_a_job_in_a_lane_wakes_no_idle_threads(void **state)
+{
+    struct gate gate = {PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER, 0, true};
+    struct workers *workers;
+    long sleeps;
+
+    (void)state;
+    assert_int_equal(workers_new("test", 64, &workers), PST_OK);
+    sleeps = sleeps_so_far();
+    for (unsigned i = 0; i < 500; i++) {
+        struct gated_job job = {{.run = wait_at_gate, .lane = 7}, &gate};
+
+        workers_submit(workers, &job.job);
+        workers_drain(workers);
+    }
+    assert_in_range(sleeps_so_far() - sleeps, 0, 500 * 8);
+    workers_free(workers);
+}
+
 static void threads_are_added_and_put_to_rest_while_jobs_run(void **state)
 {
     struct gate gate = {PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER, 0, false};
@@ -176,6 +205,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(jobs_of_a_lane_keep_their_order_and_never_overlap),
         cmocka_unit_test(jobs_without_a_lane_run_side_by_side_past_a_busy_lane),
+        cmocka_unit_test(the_end_of_a_job_in_a_lane_wakes_no_idle_threads),
         cmocka_unit_test(threads_are_added_and_put_to_rest_while_jobs_run),
         cmocka_unit_test(freeing_runs_what_is_queued_first),
     };
