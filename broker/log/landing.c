@@ -1,14 +1,9 @@
 #include "broker/log/landing.h"
 
-#include "broker/log/log_dir.h"
 #include "broker/log/log_internal.h"
 #include "common/bug.h"
 
 #include <string.h>
-
-/* The kernel keeps what one write makes longer in pages of that size, and each costs it about the same:
- * writes of 16 KB are half as dear into pages of 128 KB that are there already. */
-#define PADDED_BYTES (INT64_C(128) << 10)
 
 static enum pst_status write_parts(const struct log *log, struct iovec *parts, unsigned count)
 {
@@ -21,31 +16,23 @@ static enum pst_status write_parts(const struct log *log, struct iovec *parts, u
 static enum pst_status write_padded(const struct log *log, const struct iovec *parts, unsigned count,
                                     int64_t zeros_bytes)
 {
-    static const uint8_t zeros[PADDED_BYTES];
+    static uint8_t zeros[ROOM_BYTES]; /* never written, and not const: so all of it is one page of memory */
     struct iovec padded[LANDING_PARTS_MAX + 1];
 
     BUG_ON(count > LANDING_PARTS_MAX);
     memcpy(padded, parts, count * sizeof *parts);
-    padded[count] = (struct iovec){(void *)(uintptr_t)zeros, (size_t)zeros_bytes};
+    padded[count] = (struct iovec){zeros, (size_t)zeros_bytes};
     return write_parts(log, padded, count + 1);
-}
-
-/* Not for what is slow, which would keep the zeros for long, nor for what is synced with each append, zeros
- * and all. */
-static bool is_padded(const struct log *log)
-{
-    return log->busy && log->config.flush_messages == INT64_MAX &&
-           (log->dir == NULL || log_dir_has_large_folios(log->dir));
 }
 
 static enum pst_status write_tail(struct log *log, struct iovec *parts, unsigned count, int64_t size_bytes)
 {
     struct segment *segment = log_active(log);
     int64_t end = segment->size_bytes + size_bytes;
-    int64_t padded_to = (end + PADDED_BYTES - 1) / PADDED_BYTES * PADDED_BYTES;
+    int64_t padded_to = (end + ROOM_BYTES - 1) / ROOM_BYTES * ROOM_BYTES;
     enum pst_status status;
 
-    if (end <= segment->padded_to || !is_padded(log))
+    if (end <= segment->padded_to || !window_wants_room(log))
         return write_parts(log, parts, count);
     status = write_padded(log, parts, count, padded_to - end);
     if (status == PST_NOSPACE) /* there may be room for the batches */

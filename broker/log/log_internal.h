@@ -61,7 +61,7 @@ struct log {
     int64_t rate_bytes;
     int64_t rate_appends;
     bool busy; /* much was appended of late */
-    bool hot;  /* and in batches so small that a window pays */
+    bool hot;  /* and in batches so small that mapping pays */
 
     pthread_mutex_t state_lock;
     struct segment **segments; /* by base offset; the last one is active */

@@ -22,7 +22,11 @@
 #define STEP_FAULTS_MAX     16
 #define AHEAD_BYTES         (INT64_C(16) << 20) /* some 10 ms of what one loop can receive */
 #define ALLOCATE_STEP_BYTES AHEAD_BYTES
-/* All windows of the process together; 16 hot logs.  The rest is written. */
+/* A tail that is not mapped is allocated ahead by this share of its segment, so that logs which go quiet keep
+ * little of the disk; and not before that is worth a job. */
+#define AHEAD_DIVISOR       8
+#define ALLOCATED_FROM      (AHEAD_DIVISOR * POPULATE_STEP_BYTES)
+/* All mapped windows of the process together; 16 hot logs.  The rest is written. */
 #define WINDOWS_BYTES_MAX   (INT64_C(256) << 20)
 /* After the file system refused: a full disk may have room again. */
 #define REFUSED_PAUSE_US    (INT64_C(10) * 1000 * 1000)
@@ -33,6 +37,7 @@ struct window {
     struct worker_job job;
     struct log *log;
     struct segment *segment; /* referenced */
+    bool maps;               /* else it is only allocated */
     uint8_t *at;             /* of file position 0; NULL: not mapped yet */
     int64_t length;          /* of the mapping; worker, constant once `to` is set */
     int64_t unmapped_to;     /* worker */
@@ -48,12 +53,18 @@ struct window {
     _Atomic bool failed; /* by the job: give it up */
 };
 
+bool window_wants_room(const struct log *log)
+{
+    return log->busy && log->config.flush_messages == INT64_MAX &&
+           (log->dir == NULL || log_dir_has_large_folios(log->dir));
+}
+
 uint8_t *window_place(const struct log *log, int64_t position, int64_t size_bytes)
 {
     const struct window *window = log->window;
     int64_t to;
 
-    if (window == NULL || window->segment != log_active(log))
+    if (window == NULL || !window->maps || window->segment != log_active(log))
         return NULL;
     to = atomic_load_explicit(&window->to, memory_order_acquire);
     if (to == 0 || position < atomic_load_explicit(&window->from, memory_order_acquire) || position > to ||
@@ -67,7 +78,28 @@ static int64_t round_down(int64_t value, int64_t step)
     return value - value % step;
 }
 
+static int64_t ahead_bytes(const struct window *window)
+{
+    int64_t share = window->segment->size_bytes / AHEAD_DIVISOR;
+
+    return window->maps || share > AHEAD_BYTES ? AHEAD_BYTES : share;
+}
+
 /* ---- on a worker ---- */
+
+static bool allocate_ahead(struct window *window)
+{
+    int64_t tail = window->segment->size_bytes;
+    int64_t from = window->to > tail ? window->to : tail;
+    int64_t to = round_down(tail + ahead_bytes(window), ROOM_BYTES);
+
+    if (to > window->length)
+        to = window->length;
+    if (to > from && window->log->env.files->fallocate(window->segment->fd, 0, from, to - from) != 0)
+        return false;
+    atomic_store_explicit(&window->to, to, memory_order_release);
+    return true;
+}
 
 static bool map_window(struct window *window)
 {
@@ -147,7 +179,9 @@ static void extend(struct worker_job *job)
     struct window *window = CONTAINER_OF(job, struct window, job);
     struct log *log = window->log;
 
-    if ((window->at == NULL && !map_window(window)) || !populate_ahead(window))
+    if (!window->maps)
+        atomic_store(&window->failed, !allocate_ahead(window));
+    else if ((window->at == NULL && !map_window(window)) || !populate_ahead(window))
         atomic_store(&window->failed, true);
     else
         unmap_published(window);
@@ -162,7 +196,8 @@ void window_close(struct window *window)
     if (window->at != NULL && window->unmapped_to < window->length)
         window->log->env.files->unmap(window->at + window->unmapped_to,
                                       (size_t)(window->length - window->unmapped_to));
-    atomic_fetch_sub(&windows_bytes, AHEAD_BYTES);
+    if (window->maps)
+        atomic_fetch_sub(&windows_bytes, AHEAD_BYTES);
     segment_unref(window->segment);
     free(window);
 }
@@ -196,25 +231,45 @@ struct window *window_take(struct log *log)
     return window;
 }
 
-static bool may_map(const struct log *log, int64_t now_us)
+static bool wants_mapping(const struct log *log)
 {
-    return log->env.map_landing && log->config.flush_messages == INT64_MAX &&
-           now_us >= log->window_refused_until_us && (log->dir == NULL || log_dir_can_map(log->dir));
+    return log->hot && log->env.map_landing && log->config.flush_messages == INT64_MAX &&
+           (log->dir == NULL || log_dir_can_map(log->dir));
 }
 
-static void open_window(struct log *log)
+static bool wants_allocation(const struct log *log)
+{
+    return !wants_mapping(log) && window_wants_room(log) && log_active(log)->size_bytes >= ALLOCATED_FROM;
+}
+
+static bool is_useless(const struct window *window)
+{
+    const struct log *log = window->log;
+
+    return window->failed || !(window->maps ? wants_mapping(log) : wants_allocation(log)) ||
+           window->segment != log_active(log); /* truncated */
+}
+
+static bool claim_mapping(void)
+{
+    if (atomic_fetch_add(&windows_bytes, AHEAD_BYTES) + AHEAD_BYTES <= WINDOWS_BYTES_MAX)
+        return true;
+    atomic_fetch_sub(&windows_bytes, AHEAD_BYTES);
+    return false;
+}
+
+static void open_window(struct log *log, bool maps)
 {
     struct window *window;
 
-    if (atomic_fetch_add(&windows_bytes, AHEAD_BYTES) + AHEAD_BYTES > WINDOWS_BYTES_MAX) {
-        atomic_fetch_sub(&windows_bytes, AHEAD_BYTES);
+    if (maps && !claim_mapping())
         return;
-    }
     window = calloc(1, sizeof *window);
     if (window == NULL) {
-        atomic_fetch_sub(&windows_bytes, AHEAD_BYTES);
+        atomic_fetch_sub(&windows_bytes, maps ? AHEAD_BYTES : 0);
         return;
     }
+    window->maps = maps;
     window->log = log;
     window->segment = log_active(log);
     segment_ref(window->segment);
@@ -257,13 +312,15 @@ void window_note(struct log *log, int64_t size_bytes, unsigned batches)
     log->rate_appends += batches;
     if (now_us - log->rate_since_us >= RATE_PERIOD_US)
         measure_rate(log, now_us);
+    else if (log->rate_bytes >= HOT_BYTES_PER_S * RATE_PERIOD_US / 1000000)
+        log->busy = true; /* whatever the rest of the period brings */
     if (window == NULL) {
-        if (log->hot && may_map(log, now_us))
-            open_window(log);
-    } else if (window->failed || !log->hot || log->config.flush_messages != INT64_MAX ||
-               window->segment != log_active(log)) { /* truncated */
+        if (now_us >= log->window_refused_until_us && (wants_mapping(log) || wants_allocation(log)))
+            open_window(log, wants_mapping(log));
+    } else if (is_useless(window)) {
         drop_window(log, now_us);
-    } else if (window->to < window->length && window->to - window->segment->size_bytes < AHEAD_BYTES / 2 &&
+    } else if (window->to < window->length &&
+               window->to - window->segment->size_bytes < ahead_bytes(window) / 2 &&
                !atomic_load_explicit(&window->busy, memory_order_acquire)) {
         atomic_store(&window->busy, true);
         submit_window(window, extend);
@@ -278,6 +335,6 @@ void window_tick(struct log *log)
         return;
     if (now_us - log->rate_since_us >= RATE_PERIOD_US)
         measure_rate(log, now_us);
-    if (!log->hot || log->window->failed)
+    if (is_useless(log->window))
         drop_window(log, now_us);
 }

@@ -2,6 +2,7 @@
 #include "broker/log/log_internal.h"
 #include "tests/support/log_fixture.h"
 
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,8 +11,6 @@
 #include <sys/stat.h>
 
 #include <cmocka.h>
-
-#define ROOM_BYTES (128 << 10)
 
 static const struct batch_spec middling = {.count = 16, .value_bytes = 1000, .timestamp_ms = FIXTURE_NOW_MS};
 
@@ -30,14 +29,21 @@ static int64_t published_bytes(const struct log_fixture *fixture)
     return log_active(fixture->log)->size_bytes;
 }
 
-/* The last append finds that the log is busy; the next one acts on it. */
 static void open_busy(struct log_fixture *fixture)
 {
     log_fixture_open(fixture, true, 0);
-    for (int i = 0; i < 200; i++)
+    while (!fixture->log->busy) { /* the next append acts on it */
         log_fixture_append(fixture, &middling);
-    manual_clock_advance_ms(&fixture->clock, 300);
+        assert_true(published_bytes(fixture) < 2600000);
+    }
+}
+
+/* Of the file after the end, when the log's jobs have run. */
+static int64_t room_after_append(struct log_fixture *fixture)
+{
     log_fixture_append(fixture, &middling);
+    workers_drain(fixture->env.workers);
+    return file_bytes(fixture) - published_bytes(fixture);
 }
 
 static void a_busy_log_has_room_for_the_next_appends(void **state)
@@ -59,6 +65,54 @@ static void a_busy_log_has_room_for_the_next_appends(void **state)
     end = published_bytes(&fixture);
     log_fixture_close(&fixture);
     assert_int_equal(file_bytes(&fixture), end);
+    log_fixture_free(&fixture);
+}
+
+static void a_long_busy_log_is_allocated_ahead_by_a_share_of_itself(void **state)
+{
+    struct log_fixture fixture;
+    int64_t end;
+
+    (void)state;
+    log_fixture_init(&fixture);
+    fixture.config.segment_bytes = 1 << 30;
+    open_busy(&fixture);
+    while (published_bytes(&fixture) < 40 << 20) {
+        int64_t room = room_after_append(&fixture);
+
+        if (published_bytes(&fixture) < 16 << 20)
+            assert_in_range(room, 0, ROOM_BYTES);
+        else
+            assert_in_range(room, published_bytes(&fixture) / 16, published_bytes(&fixture) / 8);
+    }
+    assert_int_equal(failing.map_calls, 0);
+    assert_int_equal(log_fixture_read_all(&fixture), log_offsets(fixture.log).end);
+    manual_clock_advance_ms(&fixture.clock, 60000);
+    log_tick(fixture.log);
+    assert_null(fixture.log->window);
+    end = published_bytes(&fixture);
+    log_fixture_close(&fixture);
+    assert_int_equal(file_bytes(&fixture), end);
+    log_fixture_free(&fixture);
+}
+
+static void a_refused_allocation_is_tried_again_later(void **state)
+{
+    struct log_fixture fixture;
+
+    (void)state;
+    log_fixture_init(&fixture);
+    fixture.config.segment_bytes = 1 << 30;
+    failing.fallocate_errno = ENOSPC;
+    open_busy(&fixture);
+    while (published_bytes(&fixture) < 17 << 20)
+        assert_in_range(room_after_append(&fixture), 0, ROOM_BYTES);
+    failing.fallocate_errno = 0;
+    assert_in_range(room_after_append(&fixture), 0, ROOM_BYTES);
+    manual_clock_advance_ms(&fixture.clock, 10000);
+    while (room_after_append(&fixture) <= ROOM_BYTES)
+        assert_true(published_bytes(&fixture) < 20 << 20);
+    assert_int_equal(log_fixture_read_all(&fixture), log_offsets(fixture.log).end);
     log_fixture_free(&fixture);
 }
 
@@ -137,6 +191,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_busy_log_has_room_for_the_next_appends),
+        cmocka_unit_test(a_long_busy_log_is_allocated_ahead_by_a_share_of_itself),
+        cmocka_unit_test(a_refused_allocation_is_tried_again_later),
         cmocka_unit_test(a_recovery_cuts_the_zeros_that_a_kill_leaves),
         cmocka_unit_test(a_durable_log_has_no_room),
         cmocka_unit_test(a_disk_without_room_for_zeros_takes_batches),
