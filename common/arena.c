@@ -97,22 +97,11 @@ static void *block_take(struct arena_block *block, size_t size_bytes)
     return at;
 }
 
-void *arena_alloc(struct arena *arena, size_t size_bytes)
+static SELDOM struct arena_block *add_block(struct arena *arena, size_t size_bytes)
 {
-    struct arena_block *block = arena->blocks;
-    bool large;
+    bool large = size_bytes > ARENA_BLOCK_BYTES / 4;
+    struct arena_block *block = block_new(large ? size_bytes : ARENA_BLOCK_BYTES);
 
-    if (size_bytes > SIZE_MAX - ARENA_ALIGN)
-        return NULL;
-    size_bytes = (size_bytes + ARENA_ALIGN - 1) & ~(size_t)(ARENA_ALIGN - 1);
-    if (arena->used_bytes > arena->budget_bytes || size_bytes > arena->budget_bytes - arena->used_bytes)
-        return NULL;
-    if (block != NULL && size_bytes <= block->size_bytes - block->used_bytes) {
-        arena->used_bytes += size_bytes;
-        return block_take(block, size_bytes);
-    }
-    large = size_bytes > ARENA_BLOCK_BYTES / 4;
-    block = block_new(large ? size_bytes : ARENA_BLOCK_BYTES);
     if (block == NULL)
         return NULL;
     if (large && arena->blocks != NULL) { /* keep filling the current block */
@@ -122,6 +111,22 @@ void *arena_alloc(struct arena *arena, size_t size_bytes)
         block->next = arena->blocks;
         arena->blocks = block;
     }
+    return block;
+}
+
+void *arena_alloc(struct arena *arena, size_t size_bytes)
+{
+    struct arena_block *block = arena->blocks;
+
+    if (size_bytes > SIZE_MAX - ARENA_ALIGN)
+        return NULL;
+    size_bytes = (size_bytes + ARENA_ALIGN - 1) & ~(size_t)(ARENA_ALIGN - 1);
+    if (arena->used_bytes > arena->budget_bytes || size_bytes > arena->budget_bytes - arena->used_bytes)
+        return NULL;
+    if (block == NULL || size_bytes > block->size_bytes - block->used_bytes)
+        block = add_block(arena, size_bytes);
+    if (block == NULL)
+        return NULL;
     arena->used_bytes += size_bytes;
     return block_take(block, size_bytes);
 }

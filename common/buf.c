@@ -34,15 +34,11 @@ void buf_reset_to(struct buf *buf, size_t capacity_max)
     buf_reset(buf);
 }
 
-uint8_t *buf_reserve(struct buf *buf, size_t size_bytes)
+static SELDOM uint8_t *grow_buf(struct buf *buf, size_t size_bytes)
 {
     size_t capacity;
     uint8_t *at;
 
-    if (buf->status != PST_OK)
-        return NULL;
-    if (size_bytes <= buf->capacity - buf->length)
-        return buf->at + buf->length;
     if (size_bytes > buf->length_max - buf->length) {
         buf->status = PST_FULL;
         return NULL;
@@ -60,6 +56,13 @@ uint8_t *buf_reserve(struct buf *buf, size_t size_bytes)
     buf->at = at;
     buf->capacity = capacity;
     return at + buf->length;
+}
+
+uint8_t *buf_reserve(struct buf *buf, size_t size_bytes)
+{
+    if (buf->status != PST_OK)
+        return NULL;
+    return size_bytes <= buf->capacity - buf->length ? buf->at + buf->length : grow_buf(buf, size_bytes);
 }
 
 void buf_append(struct buf *buf, const void *bytes, size_t size_bytes)
@@ -121,40 +124,56 @@ void buf_printf(struct buf *buf, const char *format, ...)
     va_end(again);
 }
 
+/* Where the next bytes belong, which count as written; NULL: status says why. */
+static inline uint8_t *take_room(struct buf *buf, size_t size_bytes)
+{
+    uint8_t *to = buf_reserve(buf, size_bytes);
+
+    if (to != NULL)
+        buf->length += size_bytes;
+    return to;
+}
+
 void buf_put_u8(struct buf *buf, uint8_t v)
 {
-    buf_append(buf, &v, 1);
+    uint8_t *to = take_room(buf, sizeof v);
+
+    if (to != NULL)
+        *to = v;
 }
 
 void buf_put_be16(struct buf *buf, uint16_t v)
 {
-    be16_t raw;
+    uint8_t *to = take_room(buf, sizeof v);
 
-    store_be16(raw.bytes, v);
-    buf_append(buf, raw.bytes, sizeof raw);
+    if (to != NULL)
+        store_be16(to, v);
 }
 
 void buf_put_be32(struct buf *buf, uint32_t v)
 {
-    be32_t raw;
+    uint8_t *to = take_room(buf, sizeof v);
 
-    store_be32(raw.bytes, v);
-    buf_append(buf, raw.bytes, sizeof raw);
+    if (to != NULL)
+        store_be32(to, v);
 }
 
 void buf_put_be64(struct buf *buf, uint64_t v)
 {
-    be64_t raw;
+    uint8_t *to = take_room(buf, sizeof v);
 
-    store_be64(raw.bytes, v);
-    buf_append(buf, raw.bytes, sizeof raw);
+    if (to != NULL)
+        store_be64(to, v);
 }
 
 void buf_put_uvarint(struct buf *buf, uint64_t v)
 {
     uint8_t raw[VARINT_BYTES_MAX];
 
-    buf_append(buf, raw, uvarint_store(raw, v));
+    if (v < 0x80) /* most lengths and counts */
+        buf_put_u8(buf, (uint8_t)v);
+    else
+        buf_append(buf, raw, uvarint_store(raw, v));
 }
 
 void buf_put_varint(struct buf *buf, int64_t v)

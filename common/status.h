@@ -5,6 +5,8 @@
 #define PENSTOCK_COMMON_STATUS_H
 
 #define MUST_CHECK             __attribute__((warn_unused_result))
+/* Keeps a rare path out of its caller, which then saves no registers for it. */
+#define SELDOM                 __attribute__((cold, noinline))
 #define PRINTF_LIKE(at, first) __attribute__((format(printf, at, first)))
 
 /* X(name, text) */

@@ -90,30 +90,28 @@
 #include "msg/write_share_group_state.h"
 #include "msg/write_txn_markers.h"
 
+#define API(key, upper, lower, text) INDEX_OF_##upper,
+enum {
+#include "protocol/apis.def"
+    API_COUNT
+};
+#undef API
+
 #define API(key, upper, lower, text) {key, text, &lower##_request_schema, &lower##_response_schema},
 static const struct api apis[] = {
 #include "protocol/apis.def"
 };
 #undef API
 
-#define API_COUNT (sizeof apis / sizeof apis[0])
+#define API(key, upper, lower, text) [key] = &apis[INDEX_OF_##upper],
+static const struct api *const by_key[] = {
+#include "protocol/apis.def"
+};
+#undef API
 
 const struct api *api_find(int16_t key)
 {
-    size_t low = 0;
-    size_t high = API_COUNT;
-
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-
-        if (apis[middle].key == key)
-            return &apis[middle];
-        if (apis[middle].key < key)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return NULL;
+    return key >= 0 && (size_t)key < sizeof by_key / sizeof by_key[0] ? by_key[key] : NULL;
 }
 
 const struct api *api_at(size_t index)

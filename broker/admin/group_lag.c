@@ -14,8 +14,8 @@ static void measure_place(struct group_place *place, struct leader_offsets *offs
 
     place->start = -1;
     place->end = -1;
-    is_asked = leader_offsets_want(offsets, place->topic, place->partition, LEADER_EARLIEST, &place->start) &&
-               leader_offsets_want(offsets, place->topic, place->partition, LEADER_LATEST, &place->end);
+    is_asked = leader_offsets_want(offsets, place->topic, place->partition, TIME_EARLIEST, &place->start) &&
+               leader_offsets_want(offsets, place->topic, place->partition, TIME_LATEST, &place->end);
     place->is_here =
         registry_find(offsets->api->registry, place->topic, place->partition, &partition) == PST_OK;
     if (!place->is_here)

@@ -5,11 +5,9 @@
 #define PENSTOCK_BROKER_ADMIN_LEADER_OFFSETS_H
 
 #include "common/buf.h"
+#include "protocol/offset_times.h"
 
 #define LEADER_OFFSETS_MS 2000 /* that a leader has to answer */
-/* In the place of a time, as in ListOffsets. */
-#define LEADER_LATEST     (-1)
-#define LEADER_EARLIEST   (-2)
 
 struct api_env;
 struct metadata_image;
@@ -23,8 +21,9 @@ struct leader_offsets {
 };
 
 void leader_offsets_begin(struct leader_offsets *offsets, const struct api_env *api);
-/* The first offset from that time on, or -1 where there is none, will go to *ret; without an answer *ret
- * stays as it is.  Topic and *ret are borrowed until the end.  False: no other broker leads the partition. */
+/* The first offset from that time (or enum offset_time) on, or -1 where there is none, will go to *ret;
+ * without an answer *ret stays as it is.  Topic and *ret are borrowed until the end.  False: no other broker
+ * leads the partition. */
 bool leader_offsets_want(struct leader_offsets *offsets, struct str topic, int32_t partition, int64_t time_ms,
                          int64_t *ret);
 /* Asks, waits, and frees what was collected. */

@@ -4,18 +4,13 @@
 #include "broker/api/handlers.h"
 #include "common/repeated.h"
 #include "protocol/error_codes.h"
+#include "protocol/offset_times.h"
 
 #include "msg/list_offsets.h"
 
-#define LATEST           (-1)
-#define EARLIEST         (-2)
-#define MAX_TIMESTAMP    (-3)
-#define EARLIEST_LOCAL   (-4)
-#define LATEST_TIERED    (-5)
-#define EARLIEST_PENDING (-6)
-#define READ_COMMITTED   1
-#define CONSUMER         (-1) /* as a replica's id */
-#define DEBUGGER         (-2)
+#define READ_COMMITTED 1
+#define CONSUMER       (-1) /* as a replica's id */
+#define DEBUGGER       (-2)
 
 struct special {
     int64_t timestamp;
@@ -23,8 +18,8 @@ struct special {
 };
 
 static const struct special specials[] = {
-    {LATEST, 0},         {EARLIEST, 0},      {MAX_TIMESTAMP, 7},
-    {EARLIEST_LOCAL, 8}, {LATEST_TIERED, 9}, {EARLIEST_PENDING, 11},
+    {TIME_LATEST, 0},         {TIME_EARLIEST, 0},      {TIME_MAX_TIMESTAMP, 7},
+    {TIME_EARLIEST_LOCAL, 8}, {TIME_LATEST_TIERED, 9}, {TIME_EARLIEST_PENDING, 11},
 };
 
 static bool is_served(int64_t timestamp, int16_t version)
@@ -44,7 +39,7 @@ static bool needs_disk(const struct list_offsets_request *request)
         for (int32_t k = 0; k < request->topics[i].partitions_count; k++) {
             int64_t timestamp = request->topics[i].partitions[k].timestamp;
 
-            if (timestamp >= 0 || timestamp == MAX_TIMESTAMP)
+            if (timestamp >= 0 || timestamp == TIME_MAX_TIMESTAMP)
                 return true;
         }
     }
@@ -74,7 +69,7 @@ static int16_t search(struct log *log, int64_t timestamp, const struct horizon *
 {
     enum pst_status status;
 
-    if (timestamp == MAX_TIMESTAMP) {
+    if (timestamp == TIME_MAX_TIMESTAMP) {
         status = log_find_max_time(log, &ret->offset, &ret->timestamp, &ret->leader_epoch);
         if (status == PST_OK &&
             ret->offset >= horizon->end_offset) /* one the consumer may not see yet hides the others */
@@ -101,19 +96,19 @@ static int16_t find_offset(struct partition *partition, struct log *log, int64_t
     struct horizon horizon = find_horizon(partition, &offsets, request);
 
     switch (timestamp) {
-    case LATEST:
+    case TIME_LATEST:
         if (horizon.is_uncertain)
             return KAFKA_OFFSET_NOT_AVAILABLE;
         ret->offset = horizon.end_offset;
         return KAFKA_NONE;
-    case EARLIEST:
-    case EARLIEST_LOCAL:
+    case TIME_EARLIEST:
+    case TIME_EARLIEST_LOCAL:
         ret->offset = offsets.start;
         if (offsets.start < offsets.end) /* else it is where the present leader begins */
             ret->leader_epoch = log_start_epoch(log);
         return KAFKA_NONE;
-    case LATEST_TIERED:
-    case EARLIEST_PENDING:
+    case TIME_LATEST_TIERED:
+    case TIME_EARLIEST_PENDING:
         ret->offset = -1; /* nothing is tiered */
         ret->leader_epoch = -1;
         return KAFKA_NONE;

@@ -8,6 +8,7 @@
 #include "common/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "protocol/offset_times.h"
 
 #include "msg/fetch.h"
 #include "msg/list_offsets.h"
@@ -17,8 +18,6 @@
 
 #define REQUEST_BYTES_MAX        (256u << 20)
 #define VERSION_OF_REPLICA_STATE 15
-#define LATEST                   (-1)
-#define EARLIEST                 (-2)
 
 /* What the next or present request is about. */
 enum question {
@@ -332,7 +331,7 @@ static void make_fetcher_request(struct fetcher *fetcher)
     followed_resume(&fetcher->set, fetcher_now_us(fetcher), &fetcher->resume_us);
     if (!list_is_empty(&fetcher->set.lost)) {
         fetcher->question = fetcher->set.has_ends ? BEGINNINGS : ENDS;
-        made = make_question_for_ends(fetcher, fetcher->set.has_ends ? EARLIEST : LATEST);
+        made = make_question_for_ends(fetcher, fetcher->set.has_ends ? TIME_EARLIEST : TIME_LATEST);
         if (fetcher->ends.topics_count > 0 || !made)
             goto end;
     }

@@ -1,10 +1,11 @@
 """Memory and start-up of an idle broker."""
-import os, time
+import os, statistics, time
 
 from brokers import Clock, Client
 
 CONNECTIONS = 5000
 PARTITIONS = 1000
+STARTS = 9
 
 
 def with_connections(broker, count):
@@ -19,9 +20,24 @@ def with_connections(broker, count):
             client.close()
 
 
+def restart_ms(broker):
+    """The median: one start alone is off by half now and then."""
+    times = []
+    for _ in range(STARTS):
+        broker.stop()
+        os.sync()
+        times.append(broker.start())
+    return statistics.median(times)
+
+
 def of_penstock(broker, clients, gigabytes):
     """A clean stop between all of them: what counts is that data and partitions cost no time at the start."""
-    found = {"first answer ms": broker.start(), "idle MB": broker.rss_mb()}
+    firsts = []
+    for _ in range(STARTS):
+        broker.stop()
+        broker.erase()
+        firsts.append(broker.start())
+    found = {"first answer ms": statistics.median(firsts), "idle MB": broker.rss_mb()}
     clock = Clock(broker.process.pid)
     time.sleep(2)
     found["idle CPU %"] = clock.seconds() / 2 * 100
@@ -30,13 +46,10 @@ def of_penstock(broker, clients, gigabytes):
     broker.start()
     clients.create(broker, "many", PARTITIONS)
     found["MB with %d partitions" % PARTITIONS] = broker.rss_mb()
-    broker.stop()
-    found["first answer ms with %d partitions" % PARTITIONS] = broker.start()
+    found["first answer ms with %d partitions" % PARTITIONS] = restart_ms(broker)
     clients.create(broker, "large", 1)
     clients.measure(broker, "produce", "large", 16384, int(gigabytes * 1e9 / 16384), 1, [])
-    broker.stop()
-    os.sync()
-    found["first answer ms with %g GB of data more" % gigabytes] = broker.start()
+    found["first answer ms with %g GB of data more" % gigabytes] = restart_ms(broker)
     broker.stop()
     broker.erase()
     return found
