@@ -62,15 +62,24 @@ static bool names_us(struct str name, const char *hosts, const char *machine)
 }
 
 /* An origin is "scheme://host[:port]" without a port that the scheme implies, as a browser writes Host. */
-static bool is_same_origin(const struct http_head *head)
+static bool is_origin_of(const struct http_head *head, struct str scheme)
 {
-    const struct str scheme = head->encrypted ? STR_LITERAL("https://") : STR_LITERAL("http://");
     struct str origin = str_of(head->origin);
 
     return head->host != NULL && origin.length > scheme.length &&
            same_name(str_of_bytes(origin.at, scheme.length), scheme) &&
            same_name(str_of_bytes(origin.at + scheme.length, origin.length - scheme.length),
                      str_of(head->host));
+}
+
+/* A proxy may have ended the encryption: then only the browser knows that page and request have one scheme.
+ */
+static bool is_same_origin(const struct http_head *head)
+{
+    bool is_vouched = head->fetch_site != NULL && strcmp(head->fetch_site, "same-origin") == 0;
+
+    return ((head->encrypted || is_vouched) && is_origin_of(head, STR_LITERAL("https://"))) ||
+           (!head->encrypted && is_origin_of(head, STR_LITERAL("http://")));
 }
 
 static bool is_json(const char *type)
