@@ -17,8 +17,7 @@
 
 #include <math.h>
 
-#define STALLED_S        60
-#define GROUPS_AT_A_TIME 200
+#define STALLED_S 60
 
 typedef struct list_groups_response_listed_group listed_group;
 
@@ -70,30 +69,55 @@ static bool list_groups(struct http_call *call, struct list_groups_response *ret
     return false;
 }
 
-/* The lags of all that are looked for, to sort by them. */
-static bool rank_groups(struct http_call *call, const struct api_list *list,
-                        const struct list_groups_response *response, int64_t *ret_lags)
-{
-    struct str names[GROUPS_AT_A_TIME];
-    int32_t indexes[GROUPS_AT_A_TIME];
-    struct group_places places[GROUPS_AT_A_TIME];
-    int32_t count = 0;
+/* A group of the list. */
+struct group_row {
+    const listed_group *group;
+    const struct group_places *places; /* NULL: not read yet */
+};
 
-    for (int32_t i = 0; i < response->groups_count; i++) {
-        if (api_list_wants(list, response->groups[i].group_id)) {
-            names[count] = response->groups[i].group_id;
-            indexes[count++] = i;
-        }
-        if (count == 0 || (count < GROUPS_AT_A_TIME && i + 1 < response->groups_count))
-            continue;
-        if (!group_places_read(call, names, count, places))
-            return false;
-        while (count > 0) {
-            count--;
-            ret_lags[indexes[count]] = places[count].lag;
-        }
+static bool measure_rows(struct http_call *call, struct group_row **rows, size_t count)
+{
+    struct str *names = arena_array(call->arena, count, sizeof *names);
+    struct group_places *places = arena_array(call->arena, count, sizeof *places);
+
+    if (names == NULL || places == NULL) {
+        api_no_memory(call);
+        return false;
     }
-    return true;
+    for (size_t i = 0; i < count; i++) {
+        names[i] = rows[i]->group->group_id;
+        rows[i]->places = &places[i];
+    }
+    return group_places_read(call, names, (int32_t)count, places);
+}
+
+/* Those that are looked for.  To be sorted by lag all are measured, else only those of the page. */
+static bool fill_list(struct http_call *call, const struct list_groups_response *response, bool by_lag,
+                      struct api_list *list)
+{
+    struct group_row *all = arena_array(call->arena, (size_t)response->groups_count, sizeof *all);
+    struct group_row **rows =
+        arena_array(call->arena, (size_t)response->groups_count, sizeof(struct group_row *));
+    bool fits = all != NULL && rows != NULL;
+    size_t count = 0;
+
+    for (int32_t i = 0; fits && i < response->groups_count; i++) {
+        all[i].group = &response->groups[i];
+        if (api_list_wants(list, all[i].group->group_id))
+            rows[count++] = &all[i];
+    }
+    if (fits && by_lag && !measure_rows(call, rows, count))
+        return false;
+    for (size_t i = 0; fits && i < count; i++)
+        fits = api_list_add(call, list, by_lag ? rows[i]->places->lag : 0, rows[i]->group->group_id, rows[i]);
+    if (!fits) {
+        api_no_memory(call);
+        return false;
+    }
+    api_list_cut(list);
+    for (size_t i = 0; i < list->page_count; i++)
+        rows[i] = &all[(const struct group_row *)list->page[i].item - all];
+    return by_lag || measure_rows(call, rows, list->page_count);
 }
 
 static bool put_listed(struct http_call *call, const listed_group *group, const struct group_places *places)
@@ -114,21 +138,12 @@ static bool put_listed(struct http_call *call, const listed_group *group, const 
 
 static bool put_page(struct http_call *call, const struct api_list *list)
 {
-    struct str *names = arena_array(call->arena, list->page_count, sizeof *names);
-    struct group_places *places = arena_array(call->arena, list->page_count, sizeof *places);
-
-    if (names == NULL || places == NULL) {
-        api_no_memory(call);
-        return false;
-    }
-    for (size_t i = 0; i < list->page_count; i++)
-        names[i] = list->page[i].name;
-    if (list->page_count > 0 && !group_places_read(call, names, (int32_t)list->page_count, places))
-        return false;
     api_list_open(call, list);
     json_open(&call->answer, "groups", '[');
     for (size_t i = 0; i < list->page_count; i++) {
-        if (!put_listed(call, list->page[i].item, &places[i]))
+        const struct group_row *row = list->page[i].item;
+
+        if (!put_listed(call, row->group, row->places))
             return false;
     }
     json_close(&call->answer, ']');
@@ -141,30 +156,13 @@ void answer_groups(struct http_call *call)
     bool by_lag = str_equal_text(sort, "-lag");
     struct list_groups_response response;
     struct api_list list;
-    int64_t *lags;
 
     if (sort.length > 0 && !by_lag && !str_equal_text(sort, "name")) {
         http_problem(call, 400, NULL, "sort", "name or -lag");
         return;
     }
-    if (!api_list_begin(call, by_lag, &list) || !list_groups(call, &response))
-        return;
-    lags = arena_array(call->arena, (size_t)response.groups_count, sizeof *lags);
-    if (lags == NULL) {
-        api_no_memory(call);
-        return;
-    }
-    if (by_lag && !rank_groups(call, &list, &response, lags))
-        return;
-    for (int32_t i = 0; i < response.groups_count; i++) {
-        if (api_list_wants(&list, response.groups[i].group_id) &&
-            !api_list_add(call, &list, lags[i], response.groups[i].group_id, &response.groups[i])) {
-            api_no_memory(call);
-            return;
-        }
-    }
-    api_list_cut(&list);
-    if (put_page(call, &list))
+    if (api_list_begin(call, by_lag, &list) && list_groups(call, &response) &&
+        fill_list(call, &response, by_lag, &list) && put_page(call, &list))
         api_list_end(call);
 }
 

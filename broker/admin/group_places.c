@@ -10,6 +10,8 @@
 
 #include "msg/offset_fetch.h"
 
+#define GROUPS_AT_A_TIME 200 /* of one request to the coordinator, which others wait for */
+
 static bool keep_group(struct http_call *call, const struct offset_fetch_response_group *group,
                        struct group_places *ret)
 {
@@ -78,9 +80,13 @@ bool group_places_read(struct http_call *call, const struct str *groups, int32_t
 {
     struct leader_offsets offsets;
 
-    if (!group_places_list(call, groups, count, ret))
-        return false;
-    groups_survey_named(call->admin->api->groups, groups, count, mark_left_topics, ret);
+    for (int32_t from = 0; from < count; from += GROUPS_AT_A_TIME) {
+        int32_t some = count - from < GROUPS_AT_A_TIME ? count - from : GROUPS_AT_A_TIME;
+
+        if (!group_places_list(call, groups + from, some, ret + from))
+            return false;
+        groups_survey_named(call->admin->api->groups, groups + from, some, mark_left_topics, ret + from);
+    }
     leader_offsets_begin(&offsets, call->admin->api);
     for (int32_t i = 0; i < count; i++)
         group_places_measure(&ret[i], &offsets);

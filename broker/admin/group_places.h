@@ -9,7 +9,7 @@
  * ended. */
 bool group_places_list(struct http_call *call, const struct str *groups, int32_t count,
                        struct group_places *ret);
-/* The same, measured and summed. */
+/* The same for any number, measured and summed.  Other brokers are asked once for all. */
 bool group_places_read(struct http_call *call, const struct str *groups, int32_t count,
                        struct group_places *ret);
 

@@ -211,6 +211,21 @@ def groups_are_shown_and_moved():
     broker.stop()
 
 
+def many_groups_are_sorted_by_lag_and_by_name():
+    broker = HttpBroker("ranks").start()
+    client, reader = broker.client(), GroupClient(broker.port)
+    assert client.create_topic("t")[0] == 0 and client.produce("t", batch([b"v"] * 1000)) == (0, 0)
+    lags = {"g%03d" % i: i * 7 % 450 for i in range(450)}
+    reader.find_coordinator("g000")
+    for name, lag in lags.items():
+        wait_for(lambda name=name, lag=lag: reader.commit(name, {("t", 0): 1000 - lag}) == 0, "a commit")
+    for query, first in (("sort=-lag", sorted(lags, key=lags.get, reverse=True)), ("sort=name", sorted(lags)),
+                         ("sort=-lag&find=g44", sorted((name for name in lags if "g44" in name), key=lags.get, reverse=True))):
+        page = broker.get("/groups?limit=300&" + query)["groups"]
+        assert [(one["group"], one["lag_records"]) for one in page] == [(name, lags[name]) for name in first[:300]], query
+    broker.stop()
+
+
 def a_topic_that_a_group_has_left_is_outside_its_lag():
     broker = HttpBroker("left", ["group.initial.rebalance.delay.ms=0"]).start()
     client, reader = broker.client(), GroupClient(broker.port)
@@ -247,4 +262,5 @@ def a_partition_moves_to_another_disk():
 
 run(a_partition_moves_to_another_disk, records_are_found, what_is_produced_is_shown_as_it_is, a_large_record_is_cut,
     groups_are_shown_and_moved, a_topic_that_a_group_has_left_is_outside_its_lag, pages_of_the_newest_miss_nothing_whatever_the_times,
-    a_follower_sees_the_last_records_and_then_each_new_one_once, a_search_goes_on_among_many_partitions, a_search_says_that_it_met_damage)
+    a_follower_sees_the_last_records_and_then_each_new_one_once, a_search_goes_on_among_many_partitions, a_search_says_that_it_met_damage,
+    many_groups_are_sorted_by_lag_and_by_name)
