@@ -14,6 +14,7 @@
 #include "msg/describe_configs.h"
 #include "msg/incremental_alter_configs.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #define CHANGES_MAX    100
@@ -82,14 +83,43 @@ static bool is_own(int8_t source)
     return source == OF_TOPIC || source == OF_THIS_BROKER || source == OF_ALL_BROKERS;
 }
 
+/* Kafka's names end with it. */
+static const char *unit_of(struct str name)
+{
+    static const char *const units[] = {"ms", "bytes", "seconds", "minutes", "hours"};
+
+    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
+        size_t length = strlen(units[i]);
+
+        if (name.length > length && name.at[name.length - length - 1] == '.' &&
+            memcmp(name.at + name.length - length, units[i], length) == 0)
+            return units[i];
+    }
+    return "";
+}
+
+/* log.retention.ms falls back to log.retention.hours, for one. */
+static struct str value_in_unit(struct arena *arena, const setting *of,
+                                const struct describe_configs_response_synonym *synonym)
+{
+    const char *unit = unit_of(synonym->name);
+    int64_t factor = strcmp(unit, "hours") == 0 ? 3600000 : strcmp(unit, "minutes") == 0 ? 60000 : 1;
+    int64_t number;
+
+    if (strcmp(unit_of(of->name), "ms") != 0 || !str_parse_i64(synonym->value, &number) || factor == 1 ||
+        number < 0 || number > INT32_MAX)
+        return synonym->value;
+    return str_of(arena_printf(arena, "%" PRId64, number * factor));
+}
+
 /* What counts without a value of its own: for a topic, what the broker says. */
-static struct str value_without_own(const setting *from, enum metadata_resource type)
+static struct str value_without_own(struct arena *arena, const setting *from, enum metadata_resource type)
 {
     for (int32_t i = 0; i < from->synonyms_count; i++) {
         int8_t source = from->synonyms[i].source;
 
         if (type == METADATA_RESOURCE_TOPIC ? source != OF_TOPIC : !is_own(source))
-            return from->synonyms[i].value;
+            return value_in_unit(arena, from, &from->synonyms[i]);
     }
     return str_null();
 }
@@ -111,27 +141,14 @@ static const char *type_name(int8_t type)
     return type >= 0 && (size_t)type < sizeof names / sizeof names[0] ? names[type] : "text";
 }
 
-/* Kafka's names end with it. */
-static const char *unit_of(struct str name)
+static void put_setting(struct http_call *call, const setting *from, enum metadata_resource type)
 {
-    static const char *const units[] = {"ms", "bytes", "seconds", "minutes", "hours"};
+    struct buf *to = &call->answer;
 
-    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
-        size_t length = strlen(units[i]);
-
-        if (name.length > length && name.at[name.length - length - 1] == '.' &&
-            memcmp(name.at + name.length - length, units[i], length) == 0)
-            return units[i];
-    }
-    return "";
-}
-
-static void put_setting(struct buf *to, const setting *from, enum metadata_resource type)
-{
     json_open(to, NULL, '{');
     json_put_text(to, "name", from->name);
     json_put_text(to, "value", from->value);
-    json_put_text(to, "default", value_without_own(from, type));
+    json_put_text(to, "default", value_without_own(call->arena, from, type));
     json_put_text(to, "source", str_of(source_name(from->config_source, type)));
     json_put_text(to, "type", str_of(type_name(from->config_type)));
     json_put_text(to, "unit", str_of(unit_of(from->name)));
@@ -152,7 +169,7 @@ static void answer_settings(struct http_call *call, struct owner owner)
     json_open(&call->answer, NULL, '{');
     json_open(&call->answer, "settings", '[');
     for (int32_t i = 0; i < found.results[0].configs_count; i++)
-        put_setting(&call->answer, &found.results[0].configs[i], owner.type);
+        put_setting(call, &found.results[0].configs[i], owner.type);
     json_close(&call->answer, ']');
     json_close(&call->answer, '}');
     api_respond(call);
@@ -304,14 +321,14 @@ static bool ask_to_alter(struct http_call *call, struct owner owner, struct want
 }
 
 /* What the setting will be after a change that was only looked at. */
-static void foresee(setting *known, const change *one, enum metadata_resource type)
+static void foresee(struct arena *arena, setting *known, const change *one, enum metadata_resource type)
 {
     if (one->config_operation == OP_SET) {
         known->value = known->is_sensitive ? str_null() : one->value;
         known->config_source = type == METADATA_RESOURCE_TOPIC ? OF_TOPIC : OF_THIS_BROKER;
         return;
     }
-    known->value = value_without_own(known, type);
+    known->value = value_without_own(arena, known, type);
     known->config_source = OF_NOBODY;
     for (int32_t i = known->synonyms_count; i > 0; i--) {
         int8_t source = known->synonyms[i - 1].source;
@@ -336,14 +353,15 @@ static void change_settings(struct http_call *call, struct owner owner)
     for (int32_t i = 0; i < wanted->count; i++) {
         setting *known = find_setting(&settings, wanted->at[i].name);
 
-        if (known != NULL && owner.type == METADATA_RESOURCE_TOPIC)
+        if (known != NULL)
             retention_plan_note(&plan, known->name,
                                 wanted->at[i].config_operation == OP_SET
                                     ? wanted->at[i].value
-                                    : value_without_own(known, owner.type));
+                                    : value_without_own(call->arena, known, owner.type));
     }
-    if (plan.changes)
-        plan.bytes = retention_plan_bytes(call, owner.name, &plan); /* before it happens */
+    if (plan.changes) /* before it happens */
+        plan.bytes = retention_plan_bytes(
+            call, owner.type == METADATA_RESOURCE_TOPIC ? owner.name : str_null(), &plan);
     if (!ask_to_alter(call, owner, wanted, &settings))
         return;
     if (wanted->execute && !fetch_settings(call, owner, &settings))
@@ -356,8 +374,8 @@ static void change_settings(struct http_call *call, struct owner owner)
         if (known == NULL)
             continue;
         if (!wanted->execute)
-            foresee(known, &wanted->at[i], owner.type);
-        put_setting(&call->answer, known, owner.type);
+            foresee(call->arena, known, &wanted->at[i], owner.type);
+        put_setting(call, known, owner.type);
     }
     json_close(&call->answer, ']');
     json_open(&call->answer, "warnings", '[');

@@ -5,15 +5,22 @@
 #include "broker/admin/topic_facts.h"
 #include "broker/api/api_env.h"
 #include "broker/metadata/metadata.h"
+#include "broker/topic/topic_config.h"
 
 #include <stdio.h>
+#include <stdlib.h>
+
+static bool is_setting(struct str name, const char *setting)
+{
+    return str_equal_text(name, setting) || str_equal_text(name, topic_config_find(str_of(setting))->option);
+}
 
 void retention_plan_note(struct retention_plan *plan, struct str name, struct str value)
 {
-    struct str *to = str_equal_text(name, "retention.ms")      ? &plan->retention_ms
-                     : str_equal_text(name, "retention.bytes") ? &plan->retention_bytes
-                     : str_equal_text(name, "cleanup.policy")  ? &plan->cleanup_policy
-                                                               : NULL;
+    struct str *to = is_setting(name, "retention.ms")      ? &plan->retention_ms
+                     : is_setting(name, "retention.bytes") ? &plan->retention_bytes
+                     : is_setting(name, "cleanup.policy")  ? &plan->cleanup_policy
+                                                           : NULL;
 
     if (to == NULL)
         return;
@@ -40,16 +47,51 @@ static void add_expired(void *arg, struct log *log)
     deletion->bytes += log_expired_bytes(log, &config);
 }
 
-int64_t retention_plan_bytes(struct http_call *call, struct str topic, const struct retention_plan *plan)
+static int64_t expired_bytes(struct registry *registry, const struct metadata_topic *topic,
+                             const struct retention_plan *plan)
 {
-    const struct metadata_image *image = metadata_acquire(call->admin->api->metadata);
-    const struct metadata_topic *found = metadata_topic_find(image, topic);
     struct planned_deletion deletion = {.plan = plan};
 
-    if (found != NULL)
-        topic_each_log(call->admin->api->registry, found, add_expired, &deletion);
-    metadata_release(image);
+    if (topic != NULL)
+        topic_each_log(registry, topic, add_expired, &deletion);
     return deletion.bytes;
+}
+
+static struct str unless_own(const struct metadata_configs *own, const char *setting, struct str value)
+{
+    return str_is_null(metadata_config_get(own, str_of(setting))) ? value : str_null();
+}
+
+static int64_t expired_bytes_of_all(struct registry *registry, const struct metadata_image *image,
+                                    const struct retention_plan *plan)
+{
+    size_t count = 0;
+    const struct metadata_topic **topics = metadata_topics_sorted(image, &count);
+    int64_t bytes = 0;
+
+    for (size_t i = 0; topics != NULL && i < count; i++) {
+        const struct metadata_configs *own =
+            metadata_configs_find(image, METADATA_RESOURCE_TOPIC, metadata_topic_name(topics[i]));
+        const struct retention_plan inherited = {
+            .retention_ms = unless_own(own, "retention.ms", plan->retention_ms),
+            .retention_bytes = unless_own(own, "retention.bytes", plan->retention_bytes),
+            .cleanup_policy = unless_own(own, "cleanup.policy", plan->cleanup_policy)};
+
+        bytes += expired_bytes(registry, topics[i], &inherited);
+    }
+    free(topics);
+    return bytes;
+}
+
+int64_t retention_plan_bytes(struct http_call *call, struct str topic, const struct retention_plan *plan)
+{
+    struct registry *registry = call->admin->api->registry;
+    const struct metadata_image *image = metadata_acquire(call->admin->api->metadata);
+    int64_t bytes = str_is_null(topic) ? expired_bytes_of_all(registry, image, plan)
+                                       : expired_bytes(registry, metadata_topic_find(image, topic), plan);
+
+    metadata_release(image);
+    return bytes;
 }
 
 void retention_plan_warn(const struct retention_plan *plan, struct buf *to)

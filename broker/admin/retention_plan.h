@@ -1,4 +1,4 @@
-/* How much a change of a topic's settings deletes at once.  Thread: the handler's. */
+/* How much a change of a topic's settings, or of the broker's, deletes at once.  Thread: the handler's. */
 #ifndef PENSTOCK_BROKER_ADMIN_RETENTION_PLAN_H
 #define PENSTOCK_BROKER_ADMIN_RETENTION_PLAN_H
 
@@ -13,8 +13,10 @@ struct retention_plan {
     int64_t bytes;
 };
 
-/* A setting is going to have this value; most have nothing to do with it. */
+/* A topic's setting, or the broker's option for it, is going to have this value; most have nothing to do with
+ * it. */
 void retention_plan_note(struct retention_plan *plan, struct str name, struct str value);
+/* A null topic: the settings are the broker's, and count for topics that have none of their own. */
 int64_t retention_plan_bytes(struct http_call *call, struct str topic, const struct retention_plan *plan);
 /* An item of a list where anything is lost. */
 void retention_plan_warn(const struct retention_plan *plan, struct buf *to);

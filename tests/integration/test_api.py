@@ -99,10 +99,14 @@ def settings_are_planned_and_then_changed():
     ours = setting("num.partitions", "/settings")
     assert (ours["value"], ours["source"], ours["dynamic"]) == ("1", "default", not ours["read_only"])
     assert setting("log.retention.hours", "/settings")["source"] == "file"
+    assert client.create_topic("own", 1, [("retention.ms", "-1")])[0] == 0 and client.produce("own", batch([b"v" * 900000], 1))[0] == 0
+    assert broker.ask("PATCH", "/settings", {"set": {"log.retention.ms": "1000"}})[1]["warnings"] == ["deletes about 2.7 MB at once"]
     change = {"set": {"log.retention.ms": "5000000"}, "execute": True}
     status, done = broker.ask("PATCH", "/settings", change)
     assert status == 200 and done["settings"][0]["source"] == "dynamic", done
     assert setting("retention.ms")["value"] == "5000000"
+    planned = broker.ask("PATCH", "/settings", {"reset": ["log.retention.ms"]})[1]  # to 24 hours, which are not 24 ms
+    assert (planned["settings"][0]["value"], planned["settings"][0]["default"], planned["warnings"]) == ("86400000", "86400000", []), planned
     assert broker.ask("PATCH", "/settings", {"reset": ["log.retention.ms"], "execute": True})[0] == 200
     assert setting("retention.ms")["value"] == "86400000"
     refused(broker.ask("PATCH", "/settings", {"set": {"log.dirs": "/"}}), 422, "INVALID_REQUEST", "log.dirs")
