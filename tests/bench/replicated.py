@@ -16,8 +16,11 @@ import statistics
 import struct
 import subprocess
 import sys
+import tempfile
 import threading
 import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 
 from brokers import HERE, ROOT, Clock, Conditions, Unavailable, build, level_ground
 from tables import number, record, table
@@ -26,6 +29,7 @@ sys.path.insert(0, os.path.join(ROOT, "tests", "cluster"))
 import install
 import nodes
 import penstock
+from routes import Routes
 
 RECORD_BYTES = 1024
 REPLICATED = ["-r", "3", "-c", "min.insync.replicas=2"]
@@ -44,6 +48,7 @@ class Three:
         self.name, self.conditions, self.tool = name, conditions, tool
         os.environ["PENSTOCK_TMP"] = penstock.TMP = os.path.join(conditions.folder, name)
         self.cluster = nodes.Cluster(os.path.join(penstock.TMP, "cluster"), session_ms=9000)
+        self.routes = Routes(self.cluster)
 
     def start(self) -> None:
         penstock.TMP = os.path.join(self.conditions.folder, self.name)
@@ -72,7 +77,9 @@ class Three:
         return json.loads(self.run(self.tool, "topics", "describe", topic, "-J", "-b", self.cluster.bootstrap()))["partitions"]
 
     def in_sync(self, topic: str) -> bool:
-        return all(len(partition["isr"]) == 3 for partition in self.describe(topic))
+        """Without starting a program each time, which producers would notice."""
+        found = self.routes.ask_any("Metadata", 9, {"topics": [{"name": topic}]})["topics"][0]
+        return found["errorCode"] == 0 and all(len(partition["isrNodes"]) == 3 for partition in found["partitions"])
 
 
 def produce(three: Three, rdkafka: str, topic: str, count: int) -> None:
@@ -134,35 +141,43 @@ def failover(three: Three, topic: str, death: signal.Signals, restarts: bool = F
     return taken
 
 
-def catch_up(three: Three, rdkafka: str, topic: str, count: int) -> tuple[float, float]:
-    """MB/s that a broker takes which was away while the records were written; how long others' records take meanwhile, p99"""
+def p99_beside(three: Three, topic: str, work: Callable[[], object]) -> tuple[float, float]:
+    """The seconds that the work takes; and p99 of the acknowledgements meanwhile, the median of half seconds"""
+    bootstrap = ",".join("127.0.0.1:%d" % three.brokers()[node].port for node in (1, 2))
+    with ThreadPoolExecutor(1) as pool:
+        began = time.monotonic()
+        ended = pool.submit(lambda: (work(), time.monotonic())[1])
+        latencies = [latency(three, topic, 250, bootstrap)["p99"]]
+        while not ended.done():
+            latencies.append(latency(three, topic, 250, bootstrap)["p99"])
+        return ended.result() - began, statistics.median(latencies)
+
+
+def write_bare(folder: str, size: int) -> None:
+    """What any program costs others on this machine by putting so much into a file."""
+    with tempfile.NamedTemporaryFile(dir=folder) as file:
+        subprocess.run(["dd", "if=/dev/zero", "of=" + file.name, "bs=1M", "count=%d" % (size >> 20), "conv=fdatasync", "status=none"],
+                       check=True)
+
+
+def catch_up(three: Three, rdkafka: str, topic: str, count: int) -> list[float]:
+    """MB/s that a broker takes which was away while the records were written; p99 of others' records meanwhile, and beside dd"""
     broker = three.brokers()[3]
     broker.stop()
     produce(three, rdkafka, topic, count)
-    others = three.cluster.bootstrap()
-    taken: list[float] = []
-    watch = threading.Thread(target=lambda: taken.append(seconds_until_in_sync(three, topic)))
+    level_ground()
     broker.start()
-    watch.start()
-    latencies = []
-    while watch.is_alive():
-        latencies.append(latency(three, topic + "-one", 250, others)["p99"])
-    watch.join()
-    if not taken:
-        raise Failed("%s has not caught up" % three.name)
-    return count * RECORD_BYTES / 1e6 / taken[0], statistics.median(latencies)
-
-
-def seconds_until_in_sync(three: Three, topic: str) -> float:
-    began = time.monotonic()
-    nodes.eventually(lambda: three.in_sync(topic), 300, "caught up")
-    return time.monotonic() - began
+    seconds, p99 = p99_beside(three, topic + "-one", lambda: nodes.eventually(lambda: three.in_sync(topic), 300, "caught up"))
+    level_ground()
+    _, bare = p99_beside(three, topic + "-one", lambda: write_bare(three.conditions.folder, count * RECORD_BYTES))
+    return [count * RECORD_BYTES / 1e6 / seconds, p99, bare]
 
 
 MEASURES = [("produce 1 KB, acks=all", "CPU-s/GB", 0.33), ("acknowledged, p50", "ms", None), ("acknowledged, p99", "ms", None),
             ("kill -9 to the next acknowledgement", "ms", None), ("the same, and nobody starts it again", "ms", None),
             ("a machine falls silent, to the next acknowledgement", "ms", None),
-            ("catching up", "MB/s", None), ("acknowledged meanwhile, p99", "ms", None)]
+            ("catching up", "MB/s", None), ("acknowledged meanwhile, p99", "ms", None),
+            ("the same while `dd` writes as much instead", "ms", None)]
 
 
 def one_pass(three: Three, rdkafka: str, options: argparse.Namespace, turn: int) -> list[float]:
@@ -177,12 +192,13 @@ def one_pass(three: Three, rdkafka: str, options: argparse.Namespace, turn: int)
 
 
 def rows(results: dict) -> list:
-    lines = [["", "unit", "penstock", "kafka", "of Kafka's", "goal"]]
+    lines = [["", "unit", *results, *(["of Kafka's", "goal"] if "kafka" in results else [])]]
     for i, (name, unit, goal) in enumerate(MEASURES):
-        ours, theirs = ([values[i] for values in results.get(who, results["penstock"])] for who in ("penstock", "kafka"))
-        share = statistics.median(ours) / statistics.median(theirs)
-        lines.append([name, unit, *("%s (%s–%s)" % (number(statistics.median(v)), number(min(v)), number(max(v))) for v in (ours, theirs)),
-                      number(share), "" if goal is None else "%s (%s)" % ("reached" if share <= goal else "not reached", goal)])
+        passes = [[values[i] for values in results[who]] for who in results]
+        lines.append([name, unit, *("%s (%s–%s)" % (number(statistics.median(v)), number(min(v)), number(max(v))) for v in passes)])
+        if "kafka" in results:
+            share = statistics.median(passes[0]) / statistics.median(passes[1])
+            lines[-1] += [number(share), "" if goal is None else "%s (%s)" % ("reached" if share <= goal else "not reached", goal)]
     return lines
 
 

@@ -9,7 +9,7 @@ Both brokers run all the time, with the same certificate, and take turns in each
 broker's process counts, so that others on the machine disturb little.  The table has medians, and the lowest and highest pass."""
 import argparse, base64, functools, hashlib, hmac, os, re, ssl, statistics, struct, subprocess, sys, time
 
-from brokers import HERE, ROOT, Clock, Conditions, Kafka, Penstock, Unavailable, build
+from brokers import HERE, ROOT, Clock, Conditions, Kafka, Penstock, Unavailable, build, level_ground
 import install, kafka
 from penstock import Client, string
 from tables import number, record, table
@@ -160,7 +160,7 @@ def cost(conditions, load, broker, workload, options):
     name, kind, listener, _ = workload
     if kind == "produce":
         run(conditions, [load.tool, "topics", "create", topic_of(listener), "-b", broker.address(), "-p", "1", "-r", "1", "-q"])
-        os.sync()  # nobody pays for somebody else's dirty pages
+        level_ground()
     clock = Clock(broker.process.pid)
     if kind == "connect":
         context = ssl.create_default_context(cafile=load.authority)
