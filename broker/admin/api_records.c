@@ -73,12 +73,12 @@ static bool add_sources(struct search *search, const struct metadata_topic *topi
 
 /* ---- where it begins ---- */
 
-struct place {
+struct resume_place {
     int64_t partition;
     int64_t offset;
 };
 
-static bool read_place(struct str text, struct place *ret)
+static bool read_resume_place(struct str text, struct resume_place *ret)
 {
     const char *sign = memchr(text.at, '=', text.length);
     size_t length = sign == NULL ? 0 : (size_t)(sign - text.at);
@@ -99,7 +99,7 @@ static void resume_source(const struct search *search, struct search_source *sou
 static bool resume_sources(struct search *search, struct str places)
 {
     struct str rest = str_items(places);
-    struct place place = {.partition = -1};
+    struct resume_place place = {.partition = -1};
     struct str text;
 
     for (int32_t i = 0; i < search->source_count; i++) {
@@ -109,7 +109,7 @@ static bool resume_sources(struct search *search, struct str places)
         while (place.partition < source->partition && str_next_item(&rest, &text)) {
             int64_t before = place.partition;
 
-            if (!read_place(text, &place) || place.partition <= before)
+            if (!read_resume_place(text, &place) || place.partition <= before)
                 return false;
         }
         resume_source(search, source, place.partition == source->partition ? place.offset : done);

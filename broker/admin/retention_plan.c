@@ -10,17 +10,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static bool is_setting(struct str name, const char *setting)
+static bool names_setting(struct str name, const char *setting)
 {
     return str_equal_text(name, setting) || str_equal_text(name, topic_config_find(str_of(setting))->option);
 }
 
 void retention_plan_note(struct retention_plan *plan, struct str name, struct str value)
 {
-    struct str *to = is_setting(name, "retention.ms")      ? &plan->retention_ms
-                     : is_setting(name, "retention.bytes") ? &plan->retention_bytes
-                     : is_setting(name, "cleanup.policy")  ? &plan->cleanup_policy
-                                                           : NULL;
+    struct str *to = names_setting(name, "retention.ms")      ? &plan->retention_ms
+                     : names_setting(name, "retention.bytes") ? &plan->retention_bytes
+                     : names_setting(name, "cleanup.policy")  ? &plan->cleanup_policy
+                                                              : NULL;
 
     if (to == NULL)
         return;

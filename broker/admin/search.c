@@ -162,7 +162,7 @@ static bool is_wanted(struct search *search, const struct record *record, int64_
            record_filter_fits(&search->filter, record);
 }
 
-static void note_failure(struct search *search, struct search_source *source)
+static void note_unread(struct search *search, struct search_source *source)
 {
     search->left_out += !source->failed;
     source->failed = true;
@@ -178,7 +178,7 @@ static bool read_batch(struct search *search, struct search_source *source, int6
     bool goes_on = true;
 
     if (status != PST_OK) {
-        note_failure(search, source);
+        note_unread(search, source);
         return true;
     }
     while (goes_on && (status = record_walker_next(walker, &record)) == PST_OK) {
@@ -190,7 +190,7 @@ static bool read_batch(struct search *search, struct search_source *source, int6
     }
     record_walker_close(walker);
     if (status != PST_OK && status != PST_EOF)
-        note_failure(search, source);
+        note_unread(search, source);
     return goes_on;
 }
 
@@ -240,7 +240,7 @@ bool search_piece(struct search *search, struct search_source *source, int64_t *
     if (status == PST_OK || status == PST_OUT_OF_RANGE)
         return true;
     if (status != PST_EOF)
-        note_failure(search, source);
+        note_unread(search, source);
     return false;
 }
 
