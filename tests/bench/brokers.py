@@ -1,5 +1,5 @@
 """Brokers to be measured, the machine's settings while it is done, and the programs built for it."""
-import contextlib, mmap, os, platform, re, resource, shutil, signal, subprocess, sys, tempfile, time
+import contextlib, glob, mmap, os, platform, re, resource, shutil, signal, subprocess, sys, tempfile, time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
@@ -132,6 +132,13 @@ class Broker:
     def erase(self):
         self.arguments = None
         shutil.rmtree(self.folder, ignore_errors=True)
+
+    def cache(self, topic):
+        """Right before it is consumed: some machines take pages away that nobody has used for seconds."""
+        for name in glob.glob(os.path.join(self.folder, "**", topic + "-[0-9]*", "*.log"), recursive=True):
+            with open(name, "rb", buffering=0) as segment:
+                while segment.read(1 << 20):
+                    pass
 
     def rss_mb(self):
         with open("/proc/%d/status" % self.process.pid) as f:

@@ -20,39 +20,44 @@ def with_connections(broker, count):
             client.close()
 
 
-def restart_ms(broker):
-    """The median: one start alone is off by half now and then."""
-    times = []
+def starts_ms(brokers, anew=False):
+    """Medians, by turns: one start alone is off by half now and then."""
+    times = [[] for _ in brokers]
     for _ in range(STARTS):
-        broker.stop()
-        os.sync()
-        times.append(broker.start())
-    return statistics.median(times)
+        for broker, taken in zip(brokers, times):
+            broker.stop()
+            if anew:
+                broker.erase()
+            os.sync()
+            taken.append(broker.start())
+    return [statistics.median(taken) for taken in times]
 
 
-def of_penstock(broker, clients, gigabytes):
+def idle_percent(brokers):
+    clocks = [Clock(broker.process.pid) for broker in brokers]
+    time.sleep(2)
+    return [clock.seconds() / 2 * 100 for clock in clocks]
+
+
+def of_penstocks(brokers, clients, gigabytes):
     """A clean stop between all of them: what counts is that data and partitions cost no time at the start."""
-    firsts = []
-    for _ in range(STARTS):
+    found = {"first answer ms": starts_ms(brokers, anew=True), "idle MB": [broker.rss_mb() for broker in brokers],
+             "idle CPU %": idle_percent(brokers),
+             "MB with %d connections" % CONNECTIONS: [with_connections(broker, CONNECTIONS) for broker in brokers]}
+    for broker in brokers:
+        broker.stop()
+        broker.start()
+        clients.create(broker, "many", PARTITIONS)
+    found["MB with %d partitions" % PARTITIONS] = [broker.rss_mb() for broker in brokers]
+    found["first answer ms with %d partitions" % PARTITIONS] = starts_ms(brokers)
+    for broker in brokers:
+        clients.create(broker, "large", 1)
+        clients.measure(broker, "produce", "large", 16384, int(gigabytes * 1e9 / 16384), 1, [])
+    found["first answer ms with %g GB of data more" % gigabytes] = starts_ms(brokers)
+    for broker in brokers:
         broker.stop()
         broker.erase()
-        firsts.append(broker.start())
-    found = {"first answer ms": statistics.median(firsts), "idle MB": broker.rss_mb()}
-    clock = Clock(broker.process.pid)
-    time.sleep(2)
-    found["idle CPU %"] = clock.seconds() / 2 * 100
-    found["MB with %d connections" % CONNECTIONS] = with_connections(broker, CONNECTIONS)
-    broker.stop()
-    broker.start()
-    clients.create(broker, "many", PARTITIONS)
-    found["MB with %d partitions" % PARTITIONS] = broker.rss_mb()
-    found["first answer ms with %d partitions" % PARTITIONS] = restart_ms(broker)
-    clients.create(broker, "large", 1)
-    clients.measure(broker, "produce", "large", 16384, int(gigabytes * 1e9 / 16384), 1, [])
-    found["first answer ms with %g GB of data more" % gigabytes] = restart_ms(broker)
-    broker.stop()
-    broker.erase()
-    return found
+    return {broker.name: {key: values[i] for key, values in found.items()} for i, broker in enumerate(brokers)}
 
 
 def of_kafka(broker):
@@ -65,4 +70,5 @@ def of_kafka(broker):
 
 
 def footprint(brokers, clients, quick):
-    return {broker.name: of_kafka(broker) if broker.name == "kafka" else of_penstock(broker, clients, 0.5 if quick else 10) for broker in brokers}
+    found = of_penstocks([broker for broker in brokers if broker.name != "kafka"], clients, 0.5 if quick else 10)
+    return found | {broker.name: of_kafka(broker) for broker in brokers if broker.name == "kafka"}

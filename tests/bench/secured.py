@@ -161,6 +161,8 @@ def cost(conditions, load, broker, workload, options):
     if kind == "produce":
         run(conditions, [load.tool, "topics", "create", topic_of(listener), "-b", broker.address(), "-p", "1", "-r", "1", "-q"])
         level_ground()
+    elif kind == "consume":
+        broker.cache(topic_of(listener))
     clock = Clock(broker.process.pid)
     if kind == "connect":
         context = ssl.create_default_context(cafile=load.authority)
