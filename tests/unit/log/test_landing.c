@@ -116,17 +116,19 @@ static void a_refused_allocation_is_tried_again_later(void **state)
     log_fixture_free(&fixture);
 }
 
-static void a_recovery_cuts_the_zeros_that_a_kill_leaves(void **state)
+static void recover_after_kill(int64_t size_bytes)
 {
     struct log_fixture fixture;
     char original[sizeof fixture.path];
     int64_t end, published;
     struct log *running;
 
-    (void)state;
     log_fixture_init(&fixture);
+    fixture.config.segment_bytes = 1 << 30;
     open_busy(&fixture);
-    log_fixture_append(&fixture, &middling);
+    do
+        (void)room_after_append(&fixture);
+    while (published_bytes(&fixture) < size_bytes);
     end = log_offsets(fixture.log).end;
     published = published_bytes(&fixture);
     memcpy(original, fixture.path, sizeof original);
@@ -150,6 +152,13 @@ static void a_recovery_cuts_the_zeros_that_a_kill_leaves(void **state)
     memcpy(fixture.path, original, sizeof original);
     fixture.log = running;
     log_fixture_free(&fixture);
+}
+
+static void a_recovery_cuts_the_zeros_that_a_kill_leaves(void **state)
+{
+    (void)state;
+    recover_after_kill(0);        /* padded */
+    recover_after_kill(17 << 20); /* and allocated ahead */
 }
 
 static void a_durable_log_has_no_room(void **state)
