@@ -9,6 +9,14 @@ const require = createRequire(resolve(process.env.PENSTOCK_BROWSER_MODULES ?? 'b
 const { chromium } = require('playwright-core');
 const axe = readFileSync(require.resolve('axe-core/axe.min.js'), 'utf8');
 
+const DELAY_MS = Number(process.env.PENSTOCK_BROWSER_DELAY_MS ?? 0);
+
+/** Mostly a little, now and then much: answers overtake each other. */
+async function delay(route) {
+  await new Promise((resolve) => setTimeout(resolve, Math.random() ** 2 * DELAY_MS));
+  await route.continue().catch(() => {}); // the page may be gone
+}
+
 function findChromium() {
   if (process.env.CHROMIUM) return process.env.CHROMIUM;
   for (const folder of process.env.PATH.split(delimiter)) {
@@ -32,7 +40,8 @@ export async function startBrowser(usual) {
 
   /** Opens a view and runs the test in it.  `allowed`: what the browser may complain about, refusals a test makes. */
   async function inPage(hash, test, { allowed = /^$/, address = usual, ...options } = {}) {
-    const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, ...options });
+    const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, reducedMotion: 'reduce', ...options });
+    if (DELAY_MS) await context.route('**/*', delay);
     const complaints = [];
     context.setDefaultTimeout(10_000);
     const page = await context.newPage();
@@ -69,6 +78,7 @@ export async function startBrowser(usual) {
 
 /** What axe-core finds wrong, in a line each; `rules`: only these. */
 export async function findBarriers(page, ...rules) {
+  await page.waitForFunction(() => !document.querySelector('.loading'));
   await page.evaluate(axe);
   const tags = ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa', 'best-practice'];
   const { violations } = await page.evaluate((runOnly) => globalThis.axe.run(document, { resultTypes: ['violations'], runOnly }), rules.length ? rules : tags);
