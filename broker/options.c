@@ -86,6 +86,15 @@ static int64_t fallback_factor(const struct option_row *row)
     return fallbacks[i].factor;
 }
 
+int64_t options_unit_factor(struct str key)
+{
+    for (size_t i = 0; i < sizeof fallbacks / sizeof fallbacks[0]; i++) {
+        if (str_equal_text(key, fallbacks[i].coarser))
+            return fallbacks[i].factor * options_unit_factor(str_of(fallbacks[i].key));
+    }
+    return 1;
+}
+
 static void *field(const struct broker_options *options, const struct option_row *row)
 {
     return (char *)(uintptr_t)options + row->offset;

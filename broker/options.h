@@ -88,6 +88,8 @@ const struct option_row *options_find_base(const char *key);
 /* The older key in a coarser unit that counts while this one is not set (log.retention.ms: .minutes, .hours);
  * NULL: none, the row has a default of its own. */
 const struct option_row *options_fallback(const struct option_row *row);
+/* What brings the value of such an older key into the finest unit (.hours: 3,600,000); 1 for other keys. */
+int64_t options_unit_factor(struct str key);
 /* A key of Kafka's that has no row: an older name, or one without meaning here. */
 bool options_is_known(const char *key);
 bool options_is_set(const struct broker_options *options, const struct option_row *row);

@@ -65,17 +65,22 @@ uint8_t *buf_reserve(struct buf *buf, size_t size_bytes)
     return size_bytes <= buf->capacity - buf->length ? buf->at + buf->length : grow_buf(buf, size_bytes);
 }
 
+/* Where the next bytes belong, which count as written; NULL: status says why. */
+static inline uint8_t *take_room(struct buf *buf, size_t size_bytes)
+{
+    uint8_t *to = buf_reserve(buf, size_bytes);
+
+    if (to != NULL)
+        buf->length += size_bytes;
+    return to;
+}
+
 void buf_append(struct buf *buf, const void *bytes, size_t size_bytes)
 {
-    uint8_t *to;
+    uint8_t *to = size_bytes == 0 ? NULL : take_room(buf, size_bytes);
 
-    if (size_bytes == 0)
-        return;
-    to = buf_reserve(buf, size_bytes);
-    if (to == NULL)
-        return;
-    memcpy(to, bytes, size_bytes);
-    buf->length += size_bytes;
+    if (to != NULL)
+        memcpy(to, bytes, size_bytes);
 }
 
 void buf_append_str(struct buf *buf, struct str s)
@@ -122,16 +127,6 @@ void buf_printf(struct buf *buf, const char *format, ...)
         buf->length += (size_t)length;
     }
     va_end(again);
-}
-
-/* Where the next bytes belong, which count as written; NULL: status says why. */
-static inline uint8_t *take_room(struct buf *buf, size_t size_bytes)
-{
-    uint8_t *to = buf_reserve(buf, size_bytes);
-
-    if (to != NULL)
-        buf->length += size_bytes;
-    return to;
 }
 
 void buf_put_u8(struct buf *buf, uint8_t v)

@@ -87,10 +87,15 @@ static bool read_resume_place(struct str text, struct resume_place *ret)
            str_parse_i64(str_of_bytes(sign + 1, text.length - length - 1), &ret->offset) && ret->offset >= 0;
 }
 
+static void end_source_before(struct search_source *source, int64_t offset)
+{
+    source->high = offset < source->low ? source->low : offset < source->high ? offset : source->high;
+}
+
 static void resume_source(const struct search *search, struct search_source *source, int64_t offset)
 {
     if (search->newest)
-        source->high = offset < source->low ? source->low : offset < source->high ? offset : source->high;
+        end_source_before(source, offset);
     else if (offset > source->low)
         source->low = offset;
 }
@@ -168,11 +173,8 @@ static bool read_until(struct search *search, struct str until)
         return str_parse_i64(rest, &search->until_ms);
     if (!str_parse_i64(until, &number))
         return false;
-    for (int32_t i = 0; i < search->source_count; i++) {
-        struct search_source *source = &search->sources[i];
-
-        source->high = number < source->low ? source->low : number < source->high ? number : source->high;
-    }
+    for (int32_t i = 0; i < search->source_count; i++)
+        end_source_before(&search->sources[i], number);
     return true;
 }
 

@@ -8,6 +8,7 @@
 #include "broker/admin/topic_defaults.h"
 #include "broker/api/api_env.h"
 #include "broker/metadata/image.h"
+#include "broker/options.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -102,8 +103,7 @@ static const char *unit_of(struct str name)
 static struct str value_in_unit(struct arena *arena, const setting *of,
                                 const struct describe_configs_response_synonym *synonym)
 {
-    const char *unit = unit_of(synonym->name);
-    int64_t factor = strcmp(unit, "hours") == 0 ? 3600000 : strcmp(unit, "minutes") == 0 ? 60000 : 1;
+    int64_t factor = options_unit_factor(synonym->name);
     int64_t number;
 
     if (strcmp(unit_of(of->name), "ms") != 0 || !str_parse_i64(synonym->value, &number) || factor == 1 ||

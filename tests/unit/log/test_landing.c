@@ -12,6 +12,8 @@
 
 #include <cmocka.h>
 
+#define PADDING_BYTES (128 << 10)
+
 static const struct batch_spec middling = {.count = 16, .value_bytes = 1000, .timestamp_ms = FIXTURE_NOW_MS};
 
 static int64_t file_bytes(const struct log_fixture *fixture)
@@ -57,8 +59,8 @@ static void a_busy_log_has_room_for_the_next_appends(void **state)
     assert_int_equal(file_bytes(&fixture), published_bytes(&fixture));
     for (int i = 0; i < 100; i++) {
         log_fixture_append(&fixture, &middling);
-        assert_int_equal(file_bytes(&fixture) % ROOM_BYTES, 0);
-        assert_true(file_bytes(&fixture) - published_bytes(&fixture) < ROOM_BYTES);
+        assert_int_equal(file_bytes(&fixture) % PADDING_BYTES, 0);
+        assert_true(file_bytes(&fixture) - published_bytes(&fixture) < PADDING_BYTES);
     }
     end = log_offsets(fixture.log).end;
     assert_int_equal(log_fixture_read_all(&fixture), end);
@@ -81,7 +83,7 @@ static void a_long_busy_log_is_allocated_ahead_by_a_share_of_itself(void **state
         int64_t room = room_after_append(&fixture);
 
         if (published_bytes(&fixture) < 16 << 20)
-            assert_in_range(room, 0, ROOM_BYTES);
+            assert_in_range(room, 0, PADDING_BYTES);
         else
             assert_in_range(room, published_bytes(&fixture) / 16, published_bytes(&fixture) / 8);
     }
@@ -106,11 +108,11 @@ static void a_refused_allocation_is_tried_again_later(void **state)
     failing.fallocate_errno = ENOSPC;
     open_busy(&fixture);
     while (published_bytes(&fixture) < 17 << 20)
-        assert_in_range(room_after_append(&fixture), 0, ROOM_BYTES);
+        assert_in_range(room_after_append(&fixture), 0, PADDING_BYTES);
     failing.fallocate_errno = 0;
-    assert_in_range(room_after_append(&fixture), 0, ROOM_BYTES);
+    assert_in_range(room_after_append(&fixture), 0, PADDING_BYTES);
     manual_clock_advance_ms(&fixture.clock, 10000);
-    while (room_after_append(&fixture) <= ROOM_BYTES)
+    while (room_after_append(&fixture) <= PADDING_BYTES)
         assert_true(published_bytes(&fixture) < 20 << 20);
     assert_int_equal(log_fixture_read_all(&fixture), log_offsets(fixture.log).end);
     log_fixture_free(&fixture);
@@ -187,7 +189,7 @@ static void a_disk_without_room_for_zeros_takes_batches(void **state)
     while (published_bytes(&fixture) + 20000 < failing.disk_end)
         log_fixture_append(&fixture, &middling); /* fails the test if it is refused */
     end = log_offsets(fixture.log).end;
-    assert_true(published_bytes(&fixture) % ROOM_BYTES < 40000);
+    assert_true(published_bytes(&fixture) % PADDING_BYTES < 40000);
     assert_int_equal(log_fixture_read_all(&fixture), end);
     failing.disk_end = 0;
     log_fixture_close(&fixture);
