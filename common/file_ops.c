@@ -1,5 +1,7 @@
 #include "common/file_ops.h"
 
+#include "common/mapped_copy.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdint.h>
@@ -21,6 +23,7 @@ static void *posix_map(int fd, off_t offset, size_t length)
 
     if (at == MAP_FAILED)
         return NULL;
+    mapped_guard_install();
     (void)madvise(at, length, MADV_HUGEPAGE); /* refused: populate will tell */
     return at;
 }
