@@ -235,7 +235,7 @@ $(BUILD)/client.objs: $(CLIENT_OBJ) $(CLI_TEST_OBJ)
 	@touch $@
 
 # a daemon whose files fail on command: the composition root is compiled again, with other files
-FAULTS_OBJ := $(BUILD)/tests/faults/broker.o $(BUILD)/tests/faults/faulty_files.o
+FAULTS_OBJ := $(BUILD)/tests/faults/broker.o $(BUILD)/tests/faults/faulty_files.o $(BUILD)/tests/faults/delays.o
 
 $(BUILD)/tests/faults/broker.o: broker/broker.c $(BUILD)/flags | $(GEN_HEADERS)
 	@mkdir -p $(@D)

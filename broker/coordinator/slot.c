@@ -5,6 +5,7 @@
 #include "broker/metadata/image.h"
 #include "broker/options.h"
 #include "broker/topic/registry.h"
+#include "common/delay_point.h"
 #include "common/logger.h"
 #include "protocol/error_codes.h"
 
@@ -30,6 +31,7 @@ static enum pst_status load_slot(struct slot *slot)
         return status;
     log = partition_enter(partition, &visit);
     status = log == NULL ? PST_OFFLINE : shard_load(slot->fresh, log, &slot->stop_loading);
+    delay_point(DELAY_SHARD_LOAD);
     if (status == PST_OK && partition_is_replicated(partition)) /* not all of it needs to be committed */
         shard_await(slot->fresh, log_offsets(log).end);
     if (log != NULL)

@@ -2,6 +2,7 @@
 
 #include "broker/metadata/md_log.h"
 #include "common/bug.h"
+#include "common/delay_point.h"
 #include "protocol/error_codes.h"
 
 #include <stdio.h>
@@ -108,8 +109,10 @@ void md_publish(struct metadata *md, struct image_change *change)
     md->image = change->next;
     pthread_mutex_unlock(&md->image_lock);
     change->next = NULL;
-    for (unsigned i = 0; i < md->subscription_count; i++)
+    for (unsigned i = 0; i < md->subscription_count; i++) {
+        delay_point(DELAY_IMAGE);
         md->subscriptions[i].subscriber(md->subscriptions[i].arg, md->image, &change->delta);
+    }
     md_note_seen(md, md->image->offset);
     metadata_release(old);
 }

@@ -1,6 +1,7 @@
 #include "broker/topic/partition_internal.h"
 
 #include "common/bug.h"
+#include "common/delay_point.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch.h"
 
@@ -164,6 +165,13 @@ static unsigned count_ready(const struct log *log, const struct log_append *appe
     return ready;
 }
 
+static enum delay_point delay_after(const struct partition *partition, const struct log_append *append)
+{
+    if (append->origin == APPEND_FROM_CLIENT)
+        return DELAY_PRODUCE;
+    return partition->internal ? DELAY_COORDINATOR : DELAY_MARKER;
+}
+
 static void append_to_log(struct partition *partition, struct log_append *appends, unsigned count,
                           bool may_block)
 {
@@ -183,7 +191,10 @@ static void append_to_log(struct partition *partition, struct log_append *append
         taken = may_block ? count : count_ready(log, appends, count);
         if (may_block)
             log_append_prepare(log);
+        delay_point(DELAY_BEFORE_APPEND);
         log_append(log, appends, taken);
+        if (delay_point_hook != NULL)
+            delay_point(delay_after(partition, appends));
     }
     if (log != NULL)
         partition_leave(partition, visit);
