@@ -69,10 +69,7 @@ static bool has_reached_start(struct call *call, const struct raised_start *rais
     result->low_watermark = -1;
     if (result->error_code != KAFKA_NONE)
         return true;
-    if (!partition_is_led(partition))
-        result->error_code = KAFKA_NOT_LEADER_OR_FOLLOWER;
-    else
-        result->low_watermark = partition_start_everywhere(partition);
+    result->error_code = partition_start_everywhere(partition, &result->low_watermark);
     partition_unref(partition);
     return result->error_code != KAFKA_NONE || result->low_watermark >= raised->offset;
 }

@@ -53,7 +53,7 @@ struct horizon {
     bool is_uncertain;
 };
 
-static struct horizon find_horizon(struct partition *partition, const struct log_offsets *offsets,
+static struct horizon find_horizon(const struct log_offsets *offsets, bool is_certain,
                                    const struct list_offsets_request *request)
 {
     if (request->replica_id != CONSUMER)
@@ -61,7 +61,7 @@ static struct horizon find_horizon(struct partition *partition, const struct log
     return (struct horizon){.end_offset = request->isolation_level == READ_COMMITTED
                                               ? offsets->last_stable
                                               : offsets->high_watermark,
-                            .is_uncertain = !partition_knows_mark(partition)};
+                            .is_uncertain = !is_certain};
 }
 
 static int16_t search(struct log *log, int64_t timestamp, const struct horizon *horizon,
@@ -92,8 +92,9 @@ static int16_t find_offset(struct partition *partition, struct log *log, int64_t
                            const struct list_offsets_request *request,
                            struct list_offsets_response_partition_response *ret)
 {
-    struct log_offsets offsets = log_offsets(log);
-    struct horizon horizon = find_horizon(partition, &offsets, request);
+    struct log_offsets offsets;
+    bool is_certain = partition_leader_offsets(partition, log, &offsets);
+    struct horizon horizon = find_horizon(&offsets, is_certain, request);
 
     switch (timestamp) {
     case TIME_LATEST:

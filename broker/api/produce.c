@@ -81,7 +81,7 @@ static void promise_ended(struct partition_promise *ended, int16_t error)
 
 /* Takes over the reference to the partition. */
 static bool await_safety(struct produce *produce, struct partition *partition,
-                         const struct log_append *append, partition_produce_response *response)
+                         const struct partition_promise *wanted, partition_produce_response *response)
 {
     const struct clock *clock = produce->call->env->clock;
     struct produce_promise *promise = arena_alloc_zero(produce->call->arena, sizeof *promise);
@@ -89,26 +89,12 @@ static bool await_safety(struct produce *produce, struct partition *partition,
     if (promise == NULL)
         return false;
     *promise = (struct produce_promise){
-        .promise = {.end_offset = append->end_offset,
-                    .leader_epoch = append->leader_epoch,
-                    .synced = append->wait_for_flush,
-                    .replicated = produce->acks == ACKS_ALL,
-                    .deadline_us = clock_monotonic_us(clock) + (int64_t)produce->timeout_ms * 1000,
-                    .done = promise_ended},
-        .produce = produce,
-        .response = response,
-        .partition = partition,
-    };
+        .promise = *wanted, .produce = produce, .response = response, .partition = partition};
+    promise->promise.deadline_us = clock_monotonic_us(clock) + (int64_t)produce->timeout_ms * 1000;
+    promise->promise.done = promise_ended;
     atomic_fetch_add(&produce->promises_open, 1);
     partition_wait_safe(partition, &promise->promise);
     return true;
-}
-
-static bool produce_must_wait(const struct produce *produce, const struct partition *partition,
-                              const struct log_append *append)
-{
-    return (append->wait_for_flush && produce->acks != 0) ||
-           (produce->acks == ACKS_ALL && partition_is_replicated(partition));
 }
 
 /* One batch has been through the log: fills its response, and waits until it is as safe as was asked for.
@@ -116,10 +102,13 @@ static bool produce_must_wait(const struct produce *produce, const struct partit
 static void settle_produced(struct produce *produce, struct partition *partition,
                             const struct log_append *append, partition_produce_response *response)
 {
+    struct partition_promise wanted = partition_promise_of(append);
+
+    wanted.replicated &= produce->acks == ACKS_ALL;
     produce_set_outcome(produce->call->arena, partition, append, response);
     free(append->bad);
-    if (response->error_code == KAFKA_NONE && produce_must_wait(produce, partition, append)) {
-        if (await_safety(produce, partition, append, response))
+    if (response->error_code == KAFKA_NONE && produce->acks != 0 && partition_promise_is_open(&wanted)) {
+        if (await_safety(produce, partition, &wanted, response))
             return;
         produce_set_error(response, KAFKA_UNKNOWN_SERVER_ERROR);
     }

@@ -78,7 +78,7 @@ static void mark_log(struct sent_marker *sent, struct partition *partition)
 
     sent->result->error_code =
         error_of_append(marker_write(partition, &sent->marker, call->env->clock, &sent->promise));
-    if (sent->result->error_code != KAFKA_NONE || !marker_must_wait(&sent->promise))
+    if (sent->result->error_code != KAFKA_NONE || !partition_promise_is_open(&sent->promise))
         return;
     sent->partition = partition_ref(partition);
     sent->promise.done = marker_replicated;

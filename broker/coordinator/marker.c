@@ -14,10 +14,7 @@ enum append_outcome marker_write(struct partition *partition, const struct txn_m
 
     txn_marker_encode(marker, clock_wall_ms(clock), batch);
     partition_append_blocking(partition, &append);
-    *ret_promise = (struct partition_promise){.end_offset = append.end_offset,
-                                              .leader_epoch = append.leader_epoch,
-                                              .synced = append.wait_for_flush,
-                                              .replicated = partition_is_replicated(partition),
-                                              .deadline_us = clock_monotonic_us(clock) + PATIENCE_US};
+    *ret_promise = partition_promise_of(&append);
+    ret_promise->deadline_us = clock_monotonic_us(clock) + PATIENCE_US;
     return append.outcome;
 }

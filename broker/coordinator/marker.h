@@ -6,13 +6,9 @@
 #include "protocol/txn_marker.h"
 
 /* Appends the marker to the partition.  Blocks on the write.  With APPEND_OK, nobody may count on it before
- * *ret_promise is kept, which marker_must_wait asks for: the caller then sets `done` and calls
+ * *ret_promise is kept, if partition_promise_is_open: the caller then sets `done` and calls
  * partition_wait_safe. */
 enum append_outcome marker_write(struct partition *partition, const struct txn_marker *marker,
                                  const struct clock *clock, struct partition_promise *ret_promise);
-static inline bool marker_must_wait(const struct partition_promise *promise)
-{
-    return promise->synced || promise->replicated;
-}
 
 #endif

@@ -32,7 +32,8 @@ static enum pst_status load_slot(struct slot *slot)
     log = partition_enter(partition, &visit);
     status = log == NULL ? PST_OFFLINE : shard_load(slot->fresh, log, &slot->stop_loading);
     delay_point(DELAY_SHARD_LOAD);
-    if (status == PST_OK && partition_is_replicated(partition)) /* not all of it needs to be committed */
+    /* The end of the log may be uncommitted, and the leadership gone: the wait finds out both. */
+    if (status == PST_OK && coordinator->settings.has_others)
         shard_await(slot->fresh, log_offsets(log).end);
     if (log != NULL)
         partition_leave(partition, visit);

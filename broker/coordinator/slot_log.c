@@ -39,6 +39,7 @@ static int16_t append_to_slot(struct slot *slot, struct shard *shard, struct log
 {
     struct coordinator *coordinator = slot->coordinator;
     int64_t begun_us = clock_monotonic_us(coordinator->settings.clock);
+    struct partition_promise promise;
     struct partition *partition;
     int16_t error;
 
@@ -49,9 +50,10 @@ static int16_t append_to_slot(struct slot *slot, struct shard *shard, struct log
     append->leader_epoch = shard->leader_epoch;
     partition_append_patiently(partition, append);
     error = error_of_write(append->outcome);
-    if (error == KAFKA_NONE && (append->wait_for_flush || partition_is_replicated(partition))) {
-        shard_await(shard, append->end_offset);
-        slot->commit.is_synced |= append->wait_for_flush;
+    promise = partition_promise_of(append);
+    if (error == KAFKA_NONE && partition_promise_is_open(&promise)) {
+        shard_await(shard, promise.end_offset);
+        slot->commit.is_synced |= promise.synced;
         slot->commit.begun_us = slot->commit.begun_us == 0 ? begun_us : slot->commit.begun_us;
     } else {
         note_write(slot, begun_us);

@@ -181,6 +181,7 @@ struct log_append {
     struct log_bad_records *bad; /* malloc'ed, the caller frees; NULL: no record in particular */
     const char *text;            /* static; NULL: the outcome says it */
     bool wait_for_flush;         /* flush.messages is reached: acknowledge after log_flush_wait() */
+    bool wait_for_replicas;      /* set by partition_append: acks=all needs partition_wait_safe() */
 };
 
 /* Checks, assigns offsets, patches, writes and publishes the batches in order, up to 16 of them under one

@@ -202,10 +202,13 @@ static void append_to_log(struct partition *partition, struct log_append *append
         appended_bytes += appends[i].outcome == APPEND_OK ? appends[i].size_bytes : 0;
     for (unsigned i = taken; i < count; i++)
         refuse_partition_append(&appends[i], refusal);
+    for (unsigned i = 0; i < count;
+         i++) /* whatever the role is by now: only `lock` can tell what that means */
+        appends[i].wait_for_replicas = partition->env != NULL;
     if (appended_bytes == 0)
         return;
     atomic_fetch_add_explicit(&partition->written_bytes, appended_bytes, memory_order_relaxed);
-    if (!partition_is_replicated(partition)) {
+    if (!atomic_load_explicit(&partition->has_followers, memory_order_relaxed)) {
         partition_notify(partition);
         return;
     }

@@ -52,16 +52,16 @@ struct partition {
     _Atomic int32_t leader; /* what others ask without a lock; writers hold `lock` */
     _Atomic int32_t leader_epoch;
     _Atomic bool is_led;
-    _Atomic bool is_replicated;     /* we lead, and others have replicas */
-    _Atomic bool leads_alone;       /* they do, but none is in sync: an append moves the mark */
-    _Atomic bool lacks_replicas;    /* fewer are in sync than min.insync.replicas asks for */
-    pthread_mutex_t following;      /* held while the log takes what its leader says */
-    _Atomic int64_t leader_mark;    /* the high watermark that the leader has told last */
-    pthread_mutex_t lock;           /* for the next seven */
-    bool is_taking;                 /* `following` is held: the role stays as it is */
-    bool catches_up;                /* as partition_follow_position says */
-    const void *asker;              /* likewise */
-    struct put_off *put_off;        /* what partition_assign was told meanwhile; else NULL */
+    _Atomic bool has_followers;  /* we lead, and others have replicas; a hint for waking, never for safety */
+    _Atomic bool leads_alone;    /* they do, but none is in sync: an append moves the mark */
+    _Atomic bool lacks_replicas; /* fewer are in sync than min.insync.replicas asks for */
+    pthread_mutex_t following;   /* held while the log takes what its leader says */
+    _Atomic int64_t leader_mark; /* the high watermark that the leader has told last */
+    pthread_mutex_t lock;        /* for the next seven */
+    bool is_taking;              /* `following` is held: the role stays as it is */
+    bool catches_up;             /* as partition_follow_position says */
+    const void *asker;           /* likewise */
+    struct put_off *put_off;     /* what partition_assign was told meanwhile; else NULL */
     struct replication replication; /* unused where env is NULL */
     int32_t in_sync;                /* replication_count_in_sync as it was counted last */
     struct list promises;           /* that wait for replicas, ascending by end_offset */
@@ -134,7 +134,8 @@ enum pst_status partition_status(struct partition *partition);
 /* Appends batches as log_append does, and wakes whoever waits for them.  In each, leader_epoch is that under
  * which the caller has learnt what it writes, or PARTITION_ANY_EPOCH: under another, or where we do not lead,
  * the outcome is APPEND_STALE_LEADER.  Also APPEND_OFFLINE where partition_status is not PST_OK, and
- * APPEND_BLOCKS, for one and all after it.  Never blocks. */
+ * APPEND_BLOCKS, for one and all after it.  The log checks the epoch under its append lock, and each append
+ * returns with all that its acknowledgement has to wait for: see partition_promise_of.  Never blocks. */
 void partition_append(struct partition *partition, struct log_append *appends, unsigned count);
 /* The same with one on a worker.  APPEND_MOVING: waiters are woken when it may work again. */
 void partition_append_blocking(struct partition *partition, struct log_append *append);
@@ -162,11 +163,21 @@ struct partition_promise {
     int16_t error;
 };
 
-/* Whether `replicated` means anything: with one replica, records are safe there once they are appended. Never
- * blocks, costs nothing. */
-static inline bool partition_is_replicated(const struct partition *partition)
+/* The promise for an append that ended with APPEND_OK or APPEND_DUPLICATE.  It is made from the append's own
+ * result, because the partition's role may have changed since: partition_wait_safe compares the role with the
+ * append's epoch under the partition's lock.  The caller sets deadline_us and done. */
+static inline struct partition_promise partition_promise_of(const struct log_append *append)
 {
-    return atomic_load_explicit(&partition->is_replicated, memory_order_relaxed);
+    return (struct partition_promise){.end_offset = append->end_offset,
+                                      .leader_epoch = append->leader_epoch,
+                                      .synced = append->wait_for_flush,
+                                      .replicated = append->wait_for_replicas};
+}
+
+/* False: the records may be acknowledged without partition_wait_safe. */
+static inline bool partition_promise_is_open(const struct partition_promise *promise)
+{
+    return promise->synced || promise->replicated;
 }
 
 /* The caller's reference must last until done().  Never blocks. */
@@ -234,11 +245,13 @@ bool partition_isr_proposal(struct partition *partition, struct isr_proposal *re
  * where it has to be sent again; wait a moment then. */
 void partition_isr_answered(struct partition *partition, const struct isr_proposal *sent, int16_t error,
                             const struct isr_committed *committed);
-/* Whether the mark has reached our leader epoch: before, nobody can say where the log ends for consumers
- * (OFFSET_NOT_AVAILABLE). */
-bool partition_knows_mark(struct partition *partition);
-/* The log start that all living replicas have reached: DeleteRecords waits for it. */
-int64_t partition_start_everywhere(struct partition *partition);
+/* The offsets of `log`, which the caller has entered, read together with the role.  False: this node does not
+ * lead, or the high watermark has not reached its leader epoch, so an earlier leader may have shown consumers
+ * more (OFFSET_NOT_AVAILABLE). */
+bool partition_leader_offsets(struct partition *partition, struct log *log, struct log_offsets *ret);
+/* The log start that all living replicas have reached: DeleteRecords waits for it.  KAFKA_NONE,
+ * NOT_LEADER_OR_FOLLOWER or KAFKA_STORAGE_ERROR; *ret is -1 after an error. */
+int16_t partition_start_everywhere(struct partition *partition, int64_t *ret);
 /* What is known here of a partition's replicas. */
 struct replica_progress {
     int32_t id;

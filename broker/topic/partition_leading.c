@@ -58,35 +58,41 @@ void partition_move_mark(struct partition *partition)
         partition_wake(partition, NEWS_FOR_CONSUMERS);
 }
 
-bool partition_knows_mark(struct partition *partition)
+bool partition_leader_offsets(struct partition *partition, struct log *log, struct log_offsets *ret)
 {
-    bool knows;
+    const struct replication *replication = &partition->replication;
+    bool is_certain;
 
-    if (!partition_is_replicated(partition))
-        return true;
     pthread_mutex_lock(&partition->lock);
-    knows = partition->replication.high_watermark >= partition->replication.epoch_start;
+    *ret = log_offsets(log);
+    is_certain =
+        partition->env == NULL ||
+        (replication->role == REPLICA_LEADS &&
+         (replication->follower_count == 0 || replication->high_watermark >= replication->epoch_start));
     pthread_mutex_unlock(&partition->lock);
-    return knows;
+    return is_certain;
 }
 
-int64_t partition_start_everywhere(struct partition *partition)
+int16_t partition_start_everywhere(struct partition *partition, int64_t *ret)
 {
     unsigned visit;
     struct log *log = partition_enter_any(partition, &visit);
-    int64_t start_offset;
+    int16_t error = KAFKA_NONE;
 
+    *ret = -1;
     if (log == NULL)
-        return -1;
-    start_offset = log_offsets(log).start;
-    partition_leave(partition, visit);
-    if (!partition_is_replicated(partition))
-        return start_offset;
+        return KAFKA_KAFKA_STORAGE_ERROR;
     pthread_mutex_lock(&partition->lock);
-    start_offset =
-        replication_start_everywhere(&partition->replication, &partition->env->replicas, start_offset);
+    if (partition->env == NULL)
+        *ret = log_offsets(log).start;
+    else if (partition->replication.role == REPLICA_LEADS)
+        *ret = replication_start_everywhere(&partition->replication, &partition->env->replicas,
+                                            log_offsets(log).start);
+    else
+        error = KAFKA_NOT_LEADER_OR_FOLLOWER;
     pthread_mutex_unlock(&partition->lock);
-    return start_offset;
+    partition_leave(partition, visit);
+    return error;
 }
 
 bool partition_has_in_sync(struct partition *partition, int32_t broker_id)
@@ -177,7 +183,7 @@ static enum partition_news assign_role(struct partition *partition, const struct
         partition_break_promises(partition, ended);
         atomic_store(&partition->is_led, false);
     } else if (replication->follower_count > 0) { /* an append that has not seen it is below the first mark */
-        atomic_store(&partition->is_replicated, true);
+        atomic_store(&partition->has_followers, true);
     }
     if (turn != TURN_NONE)
         partition->asker = NULL;
@@ -189,7 +195,7 @@ static enum partition_news assign_role(struct partition *partition, const struct
     }
     atomic_store(&partition->leader, replication->leader);
     atomic_store(&partition->leader_epoch, replication->leader_epoch);
-    atomic_store(&partition->is_replicated,
+    atomic_store(&partition->has_followers,
                  replication->role == REPLICA_LEADS && replication->follower_count > 0);
     atomic_store(&partition->is_led, replication->role == REPLICA_LEADS);
     publish_replication(partition);
@@ -462,7 +468,7 @@ void partition_tick(struct partition *partition)
     unsigned visit;
     struct log *log;
 
-    if (!partition_is_replicated(partition))
+    if (!atomic_load_explicit(&partition->has_followers, memory_order_relaxed))
         return;
     list_init(&ended);
     log = partition_enter(partition, &visit);

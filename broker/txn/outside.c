@@ -145,7 +145,7 @@ static enum txn_marking mark_here(struct txn_outside *outside, const struct shar
         LOG_WARN("txn.marker", "id=%.*s topic=%s partition=%d reason=\"%s\"", STR_FORMAT(txn_id),
                  partition->topic, partition->index,
                  marking_of(outcome) == TXN_MARKED ? "the producer has gone on" : "it cannot be written now");
-    if (outcome != APPEND_OK || !marker_must_wait(&promise))
+    if (outcome != APPEND_OK || !partition_promise_is_open(&promise))
         return marking_of(outcome);
     errand = errand_new(outside, shard, txn_id, partition_topic(partition), partition->index, marker);
     if (errand == NULL)

@@ -7,6 +7,7 @@
 #include "broker/txn/admin.h"
 #include "broker/txn/kind.h"
 #include "broker/txn/requests.h"
+#include "common/delay_point.h"
 #include "common/workers.h"
 #include "protocol/error_codes.h"
 #include "tests/support/log_fixture.h"
@@ -138,6 +139,7 @@ static int tear_down(void **state)
     coordinator_stop(cluster->coordinator);
     workers_drain(cluster->log.workers);
     coordinator_free(cluster->coordinator);
+    delay_point_hook = NULL;
     metadata_release(cluster->image);
     registry_free(cluster->registry);
     log_fixture_free(&cluster->log);
@@ -275,12 +277,72 @@ static void the_end_does_not_wait_for_replicas(void **state)
     assert_int_equal(await_answer(&asked), KAFKA_NOT_COORDINATOR);
 }
 
+/* ---- the partition hears of a new leader, and the coordinator has not yet ---- */
+
+static struct partition *deposed;
+static _Atomic enum delay_point deposed_at;
+
+static void depose(enum delay_point point)
+{
+    int32_t ids[] = {1, OTHER};
+    struct metadata_partition assigned = {.leader = OTHER,
+                                          .leader_epoch = 6,
+                                          .partition_epoch = 6,
+                                          .replica_count = 2,
+                                          .isr_count = 2,
+                                          .replicas = ids,
+                                          .isr = ids};
+
+    if (point == deposed_at)
+        partition_assign(deposed, &assigned, 1);
+}
+
+static void depose_at(const struct cluster *cluster, enum delay_point point)
+{
+    deposed = cluster->partition;
+    deposed_at = point;
+    delay_point_hook = depose;
+}
+
+static void a_write_of_a_deposed_coordinator_is_not_acknowledged(void **state)
+{
+    struct cluster *cluster = *state;
+    struct asked asked;
+
+    depose_at(cluster, DELAY_COORDINATOR);
+    elect(cluster, 1, 5);
+    assert_int_equal(ask_about(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE),
+                     KAFKA_TRANSACTIONAL_ID_NOT_FOUND);
+    ask_init(cluster, &asked);
+    assert_int_equal(await_answer(&asked), KAFKA_NOT_COORDINATOR);
+}
+
+static void a_shard_deposed_while_loading_shows_nothing_uncommitted(void **state)
+{
+    struct cluster *cluster = *state;
+    struct asked asked;
+
+    depose_at(cluster, DELAY_POINTS); /* nowhere yet */
+    elect(cluster, 1, 4);
+    assert_int_equal(ask_about(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE),
+                     KAFKA_TRANSACTIONAL_ID_NOT_FOUND);
+    ask_init(cluster, &asked); /* the other replica never gets it */
+    atomic_store(&deposed_at, DELAY_SHARD_LOAD);
+    elect(cluster, 1, 5);
+    assert_int_equal(await_answer(&asked), KAFKA_NOT_COORDINATOR);
+    assert_int_not_equal(ask_about(cluster, "a", KAFKA_COORDINATOR_LOAD_IN_PROGRESS), KAFKA_NONE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_leader_answers_what_its_replicas_have, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_lost_lead_ends_requests_until_the_next_one, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_end_does_not_wait_for_replicas, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_write_of_a_deposed_coordinator_is_not_acknowledged, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_shard_deposed_while_loading_shows_nothing_uncommitted, set_up,
+                                        tear_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

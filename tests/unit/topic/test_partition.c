@@ -1,8 +1,10 @@
 /* Three replicas of a partition, with their real logs: what one leads the others take.
  *
  * Each has a node of its own; the test carries fetches and answers between them. */
+#include "broker/coordinator/marker.h"
 #include "broker/topic/isr_counts.h"
 #include "broker/topic/partition_internal.h"
+#include "common/delay_point.h"
 #include "common/logger.h"
 #include "protocol/error_codes.h"
 #include "tests/sim/dice.h"
@@ -83,6 +85,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     (void)state;
+    delay_point_hook = NULL;
     for (int i = 0; i < REPLICAS; i++) {
         partition_end_promises(partitions[i]);
         partition_unref(partitions[i]);
@@ -107,29 +110,39 @@ static void note_end(struct partition_promise *promise, int16_t error)
     CONTAINER_OF(promise, struct sent, promise)->error = error;
 }
 
-static enum append_outcome produce(int node, int count, struct sent *sent)
+/* Acknowledges as the broker's callers do. */
+static void await(int node, struct sent *sent)
 {
-    struct batch_spec spec = {.count = count, .value_bytes = 100, .timestamp_ms = FIXTURE_NOW_MS + count};
+    sent->error = partition_promise_is_open(&sent->promise) ? WAITS : KAFKA_NONE;
+    sent->promise.deadline_us = clock_monotonic_us(envs[0].clock) + 1000000;
+    sent->promise.done = note_end;
+    if (sent->error == WAITS)
+        partition_wait_safe(partitions[node], &sent->promise);
+}
+
+static enum append_outcome produce_batch(int node, const struct batch_spec *spec, struct sent *sent)
+{
     struct log_append append = {.origin = APPEND_FROM_CLIENT, .leader_epoch = PARTITION_ANY_EPOCH};
-    uint8_t *bytes = batch_make(&spec, &append.size_bytes);
+    uint8_t *bytes = batch_make(spec, &append.size_bytes);
     struct record_batch_info info;
 
     append.bytes = bytes;
     partition_append_blocking(partitions[node], &append);
-    if (append.outcome == APPEND_OK) {
+    if (append.outcome == APPEND_OK || append.outcome == APPEND_DUPLICATE) {
         assert_int_equal(record_batch_read_header(bytes, append.size_bytes, &info), PST_OK);
-        *sent = (struct sent){.promise = {.end_offset = append.end_offset,
-                                          .leader_epoch = append.leader_epoch,
-                                          .replicated = true,
-                                          .deadline_us = clock_monotonic_us(envs[0].clock) + 1000000,
-                                          .done = note_end},
-                              .error = WAITS,
-                              .crc = info.crc,
-                              .base_offset = append.base_offset};
-        partition_wait_safe(partitions[node], &sent->promise);
+        *sent = (struct sent){
+            .promise = partition_promise_of(&append), .crc = info.crc, .base_offset = append.base_offset};
+        await(node, sent);
     }
     free(bytes);
     return append.outcome;
+}
+
+static enum append_outcome produce(int node, int count, struct sent *sent)
+{
+    struct batch_spec spec = {.count = count, .value_bytes = 100, .timestamp_ms = FIXTURE_NOW_MS + count};
+
+    return produce_batch(node, &spec, sent);
 }
 
 /* ---- following ---- */
@@ -514,7 +527,6 @@ static void without_other_replicas_the_mark_is_the_end(void **state)
     assigned.partition_epoch++;
     hear(0);
     assert_int_equal(waits.error, KAFKA_NONE);
-    assert_false(partition_is_replicated(partitions[0]));
     assert_int_equal(produce(0, 1, &done), APPEND_OK);
     assert_int_equal(done.error, KAFKA_NONE);
     assert_int_equal(log_offsets(logs[0].log).high_watermark, 2);
@@ -522,6 +534,99 @@ static void without_other_replicas_the_mark_is_the_end(void **state)
     assigned.partition_epoch++;
     hear(0);
     assert_int_equal(log_offsets(logs[0].log).high_watermark, 2);
+}
+
+/* ---- the leadership moves between an append and its acknowledgement ---- */
+
+static void lose_leadership(enum delay_point point)
+{
+    if (point == DELAY_BEFORE_APPEND)
+        return;
+    delay_point_hook = NULL;
+    elect(1);
+    hear(0);
+    hear(1);
+}
+
+/* The new leader's records replace ours and are committed; then we lead again. */
+static void lose_and_regain_leadership(enum delay_point point)
+{
+    static struct sent other;
+
+    if (point == DELAY_BEFORE_APPEND)
+        return;
+    lose_leadership(point);
+    hear(2);
+    assert_int_equal(produce(1, 5, &other), APPEND_OK);
+    all_fetch(4);
+    assert_int_equal(log_offsets(logs[0].log).high_watermark, 5);
+    elect(0);
+    hear(0);
+}
+
+static void a_deposed_leader_acknowledges_nothing(void **state)
+{
+    static struct sent sent;
+
+    (void)state;
+    delay_point_hook = lose_leadership;
+    assert_int_equal(produce(0, 1, &sent), APPEND_OK);
+    assert_int_equal(sent.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+}
+
+static void a_leader_that_is_back_does_not_acknowledge_truncated_records(void **state)
+{
+    static struct sent sent;
+
+    (void)state;
+    delay_point_hook = lose_and_regain_leadership;
+    assert_int_equal(produce(0, 1, &sent), APPEND_OK);
+    assert_int_equal(sent.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+}
+
+static void a_duplicate_waits_like_the_first_attempt(void **state)
+{
+    static struct sent first, second, third;
+    struct batch_spec spec = {
+        .count = 2, .value_bytes = 10, .timestamp_ms = FIXTURE_NOW_MS, .producer_id = 7};
+
+    (void)state;
+    assert_int_equal(produce_batch(0, &spec, &first), APPEND_OK);
+    assert_int_equal(produce_batch(0, &spec, &second), APPEND_DUPLICATE);
+    assert_int_equal(second.error, WAITS);
+    delay_point_hook = lose_leadership;
+    assert_int_equal(produce_batch(0, &spec, &third), APPEND_DUPLICATE);
+    assert_int_equal(second.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    assert_int_equal(third.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+}
+
+static void a_deposed_leaders_marker_does_not_count(void **state)
+{
+    static struct sent sent;
+    struct txn_marker marker = {.producer_id = 7, .commit = true};
+
+    (void)state;
+    delay_point_hook = lose_leadership;
+    assert_int_equal(marker_write(partitions[0], &marker, envs[0].clock, &sent.promise), APPEND_OK);
+    await(0, &sent);
+    assert_int_equal(sent.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+}
+
+static void only_the_leader_reports_offsets(void **state)
+{
+    static struct sent sent;
+    struct log_offsets offsets;
+    int64_t start;
+
+    (void)state;
+    assert_int_equal(produce(0, 1, &sent), APPEND_OK);
+    assert_int_equal(fetch(1), FOLLOW_ON);
+    assert_true(partition_leader_offsets(partitions[0], logs[0].log, &offsets));
+    assert_int_equal(partition_start_everywhere(partitions[0], &start), KAFKA_NONE);
+    lose_leadership(DELAY_PRODUCE);
+    assert_false(partition_leader_offsets(partitions[0], logs[0].log, &offsets));
+    assert_false(partition_leader_offsets(partitions[1], logs[1].log, &offsets)); /* not committed yet */
+    assert_int_equal(partition_start_everywhere(partitions[0], &start), KAFKA_NOT_LEADER_OR_FOLLOWER);
 }
 
 /* Leaders change while some have not heard; all replicas are in sync, so whoever is elected has what counts.
@@ -585,6 +690,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(who_is_out_of_sync_has_to_come, set_up, tear_down),
         cmocka_unit_test_setup_teardown(nobody_waits_for_a_log_that_is_being_cut, set_up, tear_down),
         cmocka_unit_test_setup_teardown(without_other_replicas_the_mark_is_the_end, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_deposed_leader_acknowledges_nothing, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_leader_that_is_back_does_not_acknowledge_truncated_records, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_duplicate_waits_like_the_first_attempt, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_deposed_leaders_marker_does_not_count, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(only_the_leader_reports_offsets, set_up, tear_down),
         cmocka_unit_test_setup_teardown(storms_lose_nothing, set_up, tear_down),
     };
 

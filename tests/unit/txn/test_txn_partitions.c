@@ -95,7 +95,7 @@ static void a_batch_overtaken_by_the_marker_opens_no_transaction(void **state)
     assert_int_equal(produce_check_txn(&call, partition, &append, &asks), KAFKA_NONE);
     assert_false(asks);
     assert_int_equal(marker_write(partition, &marker, fixture.env.clock, &promise), APPEND_OK);
-    assert_false(marker_must_wait(&promise));
+    assert_false(partition_promise_is_open(&promise));
     log_append(fixture.log, &append, 1);
     assert_int_equal(append.outcome, APPEND_INVALID_TXN_STATE);
     assert_int_equal(log_offsets(fixture.log).last_stable, 2);
