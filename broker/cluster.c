@@ -24,15 +24,6 @@ static struct replica_broker find_known_broker(void *arg, int32_t id)
     return state;
 }
 
-/* Of struct peers_settings: a broker that leaves has handed over what it led. */
-static int64_t find_fenceable_epoch(void *arg, int32_t id)
-{
-    const struct cluster *cluster = arg;
-    struct replica_broker state = find_known_broker(arg, id);
-
-    return state.leaving || id == cluster->options->node_id ? -1 : state.epoch;
-}
-
 static void set_peer(const struct cluster *cluster, const struct metadata_broker *broker)
 {
     const struct metadata_endpoint *endpoint =
@@ -94,12 +85,14 @@ static void want_isr_change(void *arg, struct partition *partition)
 enum pst_status cluster_open(struct cluster *cluster, const struct broker_options *options,
                              const struct clock *clock, struct buf *messages)
 {
-    struct peers_settings settings = {.clock = clock,
-                                      .options = options,
-                                      .find_epoch =
-                                          options->peer_fencing_enable ? find_fenceable_epoch : NULL,
-                                      .find_epoch_arg = cluster};
+    struct peers_settings settings = {.clock = clock, .options = options};
 
+    if (options_is_set(options, options_find("penstock.peer.fencing.enable")))
+        LOG_WARN("options.ignored",
+                 "key=penstock.peer.fencing.enable reason=\"the option has no effect: only the "
+                 "controllers fence brokers\" help=\"remove it; broker.session.timeout.ms on the controllers "
+                 "sets the "
+                 "failover time\"");
     *cluster = (struct cluster){.options = options, .messages = messages};
     if (!options_join_cluster(options))
         return PST_OK;

@@ -181,6 +181,5 @@ void metrics_write_replicas(const struct api_env *api, struct buf *to)
     write_by_label(to, "penstock_replicated_bytes_total", "direction", "in",
                    (int64_t)copy_limits_copied_bytes(api->copy_limits, THROTTLED_AS_FOLLOWER));
     metric_single(to, "penstock_fenced_brokers_total", "counter",
-                  "Times that this broker found the process of another one dead and had it fenced.",
-                  api->peers == NULL ? 0 : (int64_t)peers_fenced_count(api->peers));
+                  "Always 0: only the controllers fence brokers. Kept for existing dashboards.", 0);
 }

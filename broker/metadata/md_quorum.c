@@ -244,8 +244,7 @@ void quorum_look_at_fencing(struct md_quorum *quorum)
         return;
     LOG_WARN("cluster.fenced",
              "node=%" PRId32
-             " reason=\"the controllers have not heard of it in time, or another broker has found "
-             "its port closed\" effect=\"others lead its partitions\"",
+             " reason=\"the controllers have not heard of it in time\" effect=\"others lead its partitions\"",
              quorum->md.settings.node_id);
     member_unfence(quorum->member);
 }

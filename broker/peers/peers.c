@@ -52,7 +52,6 @@ static void free_broker(struct peer_broker *broker, pst_err_t error, const char 
             peer_line_close(broker->lines[i], error, text);
         peer_line_free(broker->lines[i]);
     }
-    fencing_end(broker);
     free(broker->notice);
     free(broker);
 }
@@ -80,7 +79,6 @@ static struct peer_broker *find_or_add_broker(struct peers *peers, int32_t id)
     if (broker != NULL) {
         broker->peers = peers;
         broker->id = id;
-        fencing_begin(broker);
     }
     if (broker != NULL && hashmap_put(peers->brokers, broker_key(&id), broker) == PST_OK)
         return broker;
@@ -106,7 +104,6 @@ static void deliver_broker(struct mail *mail)
     }
     free(broker->notice);
     broker->notice = notice;
-    fencing_aim(broker);
     peer_lines_aim(peers, notice);
 }
 
@@ -199,11 +196,6 @@ static void init_env(struct peers *peers, enum peer_kind kind)
                                             .random = (uint64_t)reactor_now_us(&peers->reactor) | 1,
                                             .on_trouble = ignore_channel_trouble,
                                             .on_up = ignore_channel_up};
-    if (kind == PEER_BROKER && peers->find_epoch != NULL) {
-        peers->env[kind].on_trouble = fencing_note_trouble;
-        peers->env[kind].on_refused = fencing_note_refusal;
-        peers->env[kind].on_up = fencing_note_up;
-    }
 }
 
 static void begin_peers(void *arg)
@@ -220,8 +212,6 @@ enum pst_status peers_start(const struct peers_settings *settings, struct peers 
         return PST_NOMEM;
     peers->reactor = (struct reactor){.clock = settings->clock, .thread_name = "peers", .epoll_fd = -1};
     peers->options = settings->options;
-    peers->find_epoch = settings->find_epoch;
-    peers->find_epoch_arg = settings->find_epoch_arg;
     pthread_mutex_init(&peers->lock, NULL);
     snprintf(peers->client_id, sizeof peers->client_id, "penstock-%" PRId64, settings->options->node_id);
     list_init(&peers->lines);

@@ -14,11 +14,6 @@ struct peers;
 struct peers_settings {
     const struct clock *clock;
     const struct broker_options *options; /* borrowed */
-    /* The epoch under which the controllers count on a broker, -1: they do not, or it is leaving.  Thread:
-     * the peers'.  NULL: what a dead broker leads waits until its session has ended; else the controllers are
-     * asked to fence it at once. */
-    int64_t (*find_epoch)(void *arg, int32_t broker_id);
-    void *find_epoch_arg;
 };
 
 /* Connects nowhere yet.  PST_INVALID: a setting, which `messages` names; PST_NOMEM, PST_IO. */
@@ -95,8 +90,6 @@ void peer_line_free(struct peer_line *line);
 void peers_set_broker(struct peers *peers, int32_t id, const char *host, uint16_t port);
 /* To a broker that is not known: PST_ERR_TRANSPORT. */
 void peers_ask(struct peers *peers, int32_t broker_id, struct peer_request *request);
-/* How often controllers have fenced a broker because this one found its process dead. */
-uint64_t peers_fenced_count(const struct peers *peers);
 
 /* Who the active controller is, as the metadata's followers hear; host NULL: not known. */
 void peers_set_controller(struct peers *peers, int32_t id, const char *host, uint16_t port);

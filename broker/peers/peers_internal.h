@@ -3,7 +3,6 @@
 #define PENSTOCK_BROKER_PEERS_PEERS_INTERNAL_H
 
 #include "broker/peers/peers.h"
-#include "broker/peers/suspicion.h"
 #include "broker/security/listener_tls.h"
 #include "client/link/channel.h"
 #include "client/link/versions.h"
@@ -30,14 +29,7 @@ struct peer_broker {
     struct peers *peers;
     int32_t id;
     struct peer_notice *notice; /* the last */
-    char *address;              /* the same as channels write it */
     struct peer_line *lines[API_COUNT];
-
-    struct suspicion suspicion;
-    struct timer look_timer;
-    struct peer_line *look_line; /* that somebody still listens there; NULL: nobody wants to know */
-    struct peer_request look_request;
-    struct api_versions_request look_body;
 };
 
 struct peers_controller {
@@ -69,9 +61,6 @@ struct peers {
     struct peers_controller controller;
     bool closed; /* nothing is sent any more */
     const struct broker_options *options;
-    int64_t (*find_epoch)(void *arg, int32_t broker_id); /* as in the settings */
-    void *find_epoch_arg;
-    _Atomic uint64_t fenced_count;
 
     pthread_mutex_t lock;                /* a leaf */
     bool is_over;                        /* under lock: the thread has ended */
@@ -89,17 +78,6 @@ int64_t peers_deadline_us(const struct peers *peers, int64_t timeout_ms);
 
 void peers_introduce_us(struct api_versions_request *body);                   /* a whole one */
 struct peer_broker *peers_find_broker(const struct peers *peers, int32_t id); /* NULL: not known */
-
-/* ---- fencing.c ---- */
-
-void fencing_begin(struct peer_broker *broker);
-void fencing_end(struct peer_broker *broker);
-void fencing_aim(struct peer_broker *broker); /* it has a new notice */
-/* Of struct channel_env, towards brokers. */
-void fencing_note_up(struct channel_env *env, const char *address);
-void fencing_note_trouble(struct channel_env *env, const char *address, int64_t failing_until_us,
-                          pst_err_t code, const char *text);
-void fencing_note_refusal(struct channel_env *env, const char *address);
 
 /* ---- access.c ---- */
 

@@ -43,9 +43,6 @@ struct channel_env {
      * takes as long as this one; 0: the connection was up. */
     void (*on_trouble)(struct channel_env *env, const char *address, int64_t failing_until_us, pst_err_t code,
                        const char *text);
-    /* A connection was refused: the machine answers, and nobody listens there.  on_trouble follows.  NULL:
-     * that is enough. */
-    void (*on_refused)(struct channel_env *env, const char *address);
     /* A connection is up. */
     void (*on_up)(struct channel_env *env, const char *address);
 };

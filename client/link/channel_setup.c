@@ -302,8 +302,6 @@ static void connect_next(struct channel *channel, int error)
         channel_close_socket(channel);
         error = ENOMEM;
     }
-    if (error == ECONNREFUSED && channel->env->on_refused != NULL)
-        channel->env->on_refused(channel->env, channel->address);
     channel_down(channel, PST_ERR_TRANSPORT, strerror(error));
 }
 

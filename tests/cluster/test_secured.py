@@ -87,13 +87,6 @@ def controllers_know_who_asks() -> None:
     eventually(lambda: client.create_topic("of-nobody")[0] == 0)
 
 
-def a_dead_node_is_fenced_by_another() -> None:
-    """Which takes the rights of a node, at the controllers."""
-    cluster.apache[2].kill()
-    eventually(lambda: " peers.fencing node=2 " in ours.text())
-    assert "done=true" in next(line for line in ours.text().splitlines() if " peers.fencing node=2 " in line)
-
-
 subprocess.run([PROGRAM, "certs", FOLDER, "--host", "127.0.0.1", "-q"], check=True)
 nodes.COMMON += "\n".join(SECURITY) + "\n"
 nodes.kafka_answers = takes_connections
@@ -102,4 +95,4 @@ with Cluster() as cluster:
     ours.settings.append(listeners([ours.fixed_port, ours.inner_port]))
     ours.start()
     add_apache(2)
-    penstock.run(nodes_replicate_to_each_other, controllers_know_who_asks, a_dead_node_is_fenced_by_another)
+    penstock.run(nodes_replicate_to_each_other, controllers_know_who_asks)
