@@ -159,7 +159,7 @@ static bool registration_is_over(struct md_quorum *quorum, struct quorum_wait *w
     if (!quorum->has_answer)
         return false;
     if (news->error == KAFKA_NONE) {
-        broker = own_registration(quorum); /* with an old incarnation it is there from the start */
+        broker = own_registration(quorum);
         return quorum->is_caught_up && broker != NULL && broker->fenced;
     }
     /* The controllers do not say which feature keeps us out: the image does, as soon as it has them. */
@@ -178,9 +178,7 @@ static void run_registered(struct worker_job *job)
     quorum->has_answer = true;
     if (quorum->news.error == KAFKA_NONE) {
         atomic_store_explicit(&quorum->md.broker_epoch, quorum->news.epoch, memory_order_relaxed);
-        if (!atomic_load(&quorum->news.is_damaged))
-            incarnation_save(quorum->md.settings.files, quorum->copy_dir, quorum->md.directories,
-                             quorum->md.directory_count, &quorum->incarnation);
+        incarnation_forget(quorum->md.settings.files, quorum->copy_dir);
     }
     quorum_look_at_waiting(quorum);
 }
@@ -218,9 +216,7 @@ static void quorum_register(struct metadata *md, const struct metadata_registrat
     md_note_directories(md, registration);
     quorum->registering =
         (struct quorum_wait){.intent = intent, .is_over = registration_is_over, .until_us = INT64_MAX};
-    if (!incarnation_load(quorum->copy_dir, md->directories, md->directory_count, &quorum->incarnation))
-        quorum->incarnation = uuid_random();
-    member_register(quorum->member, registration, &quorum->incarnation);
+    member_register(quorum->member, registration);
     quorum_wait_for(quorum, &quorum->registering);
 }
 
@@ -283,21 +279,9 @@ static void quorum_leave(struct metadata *md, int64_t timeout_ms, struct metadat
     member_leave(quorum->member, timeout_ms);
 }
 
-static void run_damaged(struct worker_job *job)
-{
-    struct md_quorum *quorum = CONTAINER_OF(job, struct md_quorum, news.damaged);
-
-    incarnation_forget(quorum->md.settings.files, quorum->copy_dir);
-}
-
-/* The directory may work again at the next start, without what it could not write. */
 static void quorum_note_offline_directory(struct metadata *md, const struct uuid *directory)
 {
-    struct md_quorum *quorum = md_quorum_of(md);
-
-    member_note_offline(quorum->member, directory);
-    if (!atomic_exchange(&quorum->news.is_damaged, true))
-        workers_submit(md->settings.control, &quorum->news.damaged);
+    member_note_offline(md_quorum_of(md)->member, directory);
 }
 
 static void quorum_note_cordoned_directories(struct metadata *md, const struct uuid *directories,
@@ -435,7 +419,6 @@ enum pst_status md_quorum_open(const struct metadata_settings *settings, struct 
     timer_init(&quorum->timer, on_quorum_timer);
     quorum->news.registered.run = run_registered;
     quorum->news.caught_up.run = run_caught_up;
-    quorum->news.damaged.run = run_damaged;
     quorum->news.left.run = run_left;
     quorum->news.faulty.run = run_faulty;
     quorum->news.tick.run = run_tick;

@@ -45,8 +45,6 @@ struct quorum_news {
     int64_t epoch;
     struct worker_job caught_up;
     struct worker_job left;
-    struct worker_job damaged;
-    _Atomic bool is_damaged; /* a log directory has failed */
     struct worker_job faulty;
     _Atomic bool is_faulty;
     char fault[TAIL_TEXT_BYTES];
@@ -76,7 +74,6 @@ struct md_quorum {
     bool has_answer;   /* news.error and what follows are there */
     bool is_caught_up; /* the controllers know that we have seen our own registration */
     bool has_clients;  /* as the last image said */
-    struct uuid incarnation;
     _Atomic bool has_failed;
     bool has_ended;           /* nobody waits for anything any more */
     char text[MD_REASON_MAX]; /* why it has failed */

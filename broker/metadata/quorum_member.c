@@ -377,11 +377,10 @@ static void hurry(struct member *member)
 
 /* ---- wishes ---- */
 
-void member_register(struct member *member, const struct metadata_registration *registration,
-                     const struct uuid *incarnation)
+void member_register(struct member *member, const struct metadata_registration *registration)
 {
     member->registration = registration;
-    member->incarnation = *incarnation;
+    member->incarnation = uuid_random();
     reactor_run(reactor_of(member), begin_registration, member);
 }
 

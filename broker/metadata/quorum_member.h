@@ -43,16 +43,14 @@ const struct served_level *member_served_levels(unsigned *ret_count);
 struct member *member_new(const struct member_settings *settings); /* NULL: out of memory */
 void member_free(struct member *member);                           /* after peers_stop.  NULL is fine */
 
-/* Tries until initial.broker.registration.timeout.ms has passed.  The registration is borrowed until
- * on_registered.  Once. */
-void member_register(struct member *member, const struct metadata_registration *registration,
-                     const struct uuid *incarnation);
+/* Registers a new incarnation.  Tries until initial.broker.registration.timeout.ms has passed.  The
+ * registration is borrowed until on_registered.  Once. */
+void member_register(struct member *member, const struct metadata_registration *registration);
 /* Asks for clients, and for partitions to lead. */
 void member_unfence(struct member *member);
 /* Gives up all that it leads, at once, and goes on saying so. */
 void member_fence(struct member *member);
-/* Fenced, and not by a controlled shutdown as Kafka's brokers: that would mark this incarnation for good, and
- * the next start could not go on with it.  Either way others take over at once. */
+/* Asks to be fenced, so that other brokers take over at once. */
 void member_leave(struct member *member, int64_t timeout_ms);
 void member_note_offline(struct member *member, const struct uuid *directory);
 /* All directories that get no new replicas, up to DIRECTORIES_MAX: controllers are told once they know that

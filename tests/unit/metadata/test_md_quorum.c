@@ -248,7 +248,7 @@ static void a_broker_joins_serves_and_leaves(void **state)
     open_quorum(f);
 }
 
-static void the_next_start_is_the_same_broker(void **state)
+static void every_start_is_a_new_incarnation(void **state)
 {
     struct fixture *f = *state;
     int64_t epoch;
@@ -261,7 +261,7 @@ static void the_next_start_is_the_same_broker(void **state)
     open_quorum(f);
     assert_true(has_topic(f, "t")); /* before any controller can have answered: the image on disk */
     assert_int_equal(join(f), KAFKA_NONE);
-    assert_int_equal(metadata_broker_epoch(f->md), epoch);
+    assert_true(metadata_broker_epoch(f->md) > epoch);
 }
 
 static void a_registration_is_tried_again_while_an_old_session_lasts(void **state)
@@ -584,7 +584,7 @@ int main(void)
 #define ROW(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         ROW(a_broker_joins_serves_and_leaves),
-        ROW(the_next_start_is_the_same_broker),
+        ROW(every_start_is_a_new_incarnation),
         ROW(a_registration_is_tried_again_while_an_old_session_lasts),
         ROW(a_refusal_says_what_helps),
         ROW(metadata_transactions_are_seen_whole_or_not_at_all),
