@@ -138,6 +138,8 @@ static enum pst_status start_coordinator(struct broker *broker, const struct sha
     enum pst_status status = coordinator_start(&settings, ret);
 
     if (status == PST_OK)
+        status = metadata_subscribe_early(broker->api.metadata, coordinator_image_coming, *ret);
+    if (status == PST_OK)
         status = metadata_subscribe(broker->api.metadata, coordinator_follows, *ret);
     return status;
 }

@@ -112,6 +112,7 @@ struct image_update {
     struct mail mail;
     struct shard_thread *thread;
     const struct metadata_image *image; /* held */
+    bool is_applied;                    /* the registry has it: slots may follow their partitions' leaders */
     uint32_t deleted_count;
     struct str deleted[]; /* names of topics, in the same block */
 };
@@ -156,19 +157,34 @@ static void assign_slots(struct shard_thread *thread, const struct metadata_topi
     }
 }
 
+/* No shard works with an image from after its leader epoch.  Whatever it has written then refers to topics
+ * that the next leader knows, too. */
+static void resign_slots(struct shard_thread *thread, const struct metadata_topic *topic)
+{
+    for (uint32_t i = 0; topic != NULL && i < thread->slot_count; i++) {
+        struct slot *slot = thread->slots[i];
+
+        if (slot->partition < topic->partition_count)
+            slot_resign(slot, topic->partitions[slot->partition]);
+    }
+}
+
 static void take_update(struct mail *mail)
 {
     struct image_update *update = CONTAINER_OF(mail, struct image_update, mail);
     struct shard_thread *thread = update->thread;
     const struct metadata_image *before = thread->image;
+    const struct metadata_topic *topic =
+        metadata_topic_find(update->image, internal_topic(thread->coordinator));
 
     thread->image = update->image;
-    if (!atomic_load(&thread->coordinator->stopping))
-        assign_slots(thread, metadata_topic_find(update->image, internal_topic(thread->coordinator)));
+    resign_slots(thread, topic);
+    if (update->is_applied && !atomic_load(&thread->coordinator->stopping))
+        assign_slots(thread, topic);
     for (uint32_t i = 0; i < thread->slot_count; i++) {
         struct slot *slot = thread->slots[i];
 
-        if (slot->shard == NULL)
+        if (slot->shard == NULL || slot->shard->image == update->image)
             continue;
         slot->touched = true;
         shard_set_image(slot->shard, update->image);
@@ -233,19 +249,33 @@ static uint32_t batch_bytes_max(const struct coordinator *coordinator, const str
     return (uint32_t)(segment > 0 && segment < value ? segment : value);
 }
 
+static void post_updates(struct coordinator *coordinator, const struct metadata_image *image,
+                         const struct metadata_delta *delta, bool is_applied)
+{
+    for (unsigned i = 0; i < coordinator->settings.thread_count; i++) {
+        struct image_update *update = update_new(&coordinator->threads[i], image, delta);
+
+        if (update == NULL) {
+            LOG_ERROR("coordinator.metadata", "reason=\"out of memory\"");
+            continue;
+        }
+        update->is_applied = is_applied;
+        mailbox_post(coordinator->threads[i].box, &update->mail);
+    }
+}
+
+void coordinator_image_coming(void *arg, const struct metadata_image *image,
+                              const struct metadata_delta *delta)
+{
+    post_updates(arg, image, delta, false);
+}
+
 void coordinator_image_changed(struct coordinator *coordinator, const struct metadata_image *image,
                                const struct metadata_delta *delta)
 {
     const struct metadata_topic *topic = metadata_topic_find(image, internal_topic(coordinator));
 
-    for (unsigned i = 0; i < coordinator->settings.thread_count; i++) {
-        struct image_update *update = update_new(&coordinator->threads[i], image, delta);
-
-        if (update == NULL)
-            LOG_ERROR("coordinator.metadata", "reason=\"out of memory\"");
-        else
-            mailbox_post(coordinator->threads[i].box, &update->mail);
-    }
+    post_updates(coordinator, image, delta, true);
     atomic_store_explicit(&coordinator->env.batch_bytes_max, batch_bytes_max(coordinator, image),
                           memory_order_relaxed);
     atomic_store_explicit(&coordinator->partition_count, topic == NULL ? 0 : topic->partition_count,

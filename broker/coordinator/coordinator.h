@@ -37,7 +37,12 @@ void coordinator_stop(struct coordinator *coordinator);
 /* To be called after the workers have finished.  NULL is fine. */
 void coordinator_free(struct coordinator *coordinator);
 
-/* Thread: control, after the registry has applied the change.  delta NULL: everything is new. */
+/* For metadata_subscribe_early; arg: the coordinator.  Shards get the image, and learn which topics are gone,
+ * before any request that was checked against it. */
+void coordinator_image_coming(void *arg, const struct metadata_image *image,
+                              const struct metadata_delta *delta);
+/* Loads and unloads shards as the image says.  Thread: control, after the registry has applied the change.
+ * delta NULL: everything is new. */
 void coordinator_image_changed(struct coordinator *coordinator, const struct metadata_image *image,
                                const struct metadata_delta *delta);
 

@@ -94,6 +94,8 @@ static inline struct slot *coordinator_slot(const struct coordinator *coordinato
 struct slot *slot_new(struct shard_thread *thread, int32_t partition);
 /* What the metadata says.  A new leader epoch ends what was there; an older one is ignored. */
 void slot_assign(struct slot *slot, const struct metadata_partition *assigned);
+/* Ends the shard if its leader epoch is over.  Due before slot_assign, which begins the next. */
+void slot_resign(struct slot *slot, const struct metadata_partition *assigned);
 /* The partition is gone; another may come in its place. */
 void slot_forget(struct slot *slot);
 /* KAFKA_NONE: slot->shard takes requests. */

@@ -115,6 +115,14 @@ void slot_unload(struct slot *slot)
     shard_free(shard, KAFKA_NOT_COORDINATOR); /* all clients can do about it is to come again */
 }
 
+void slot_resign(struct slot *slot, const struct metadata_partition *assigned)
+{
+    if (!slot->is_led || assigned->leader_epoch <= slot->leader_epoch)
+        return;
+    slot_unload(slot);
+    slot->is_led = false;
+}
+
 void slot_assign(struct slot *slot, const struct metadata_partition *assigned)
 {
     const struct coordinator_settings *settings = &slot->coordinator->settings;
@@ -122,8 +130,6 @@ void slot_assign(struct slot *slot, const struct metadata_partition *assigned)
 
     if (assigned->leader_epoch <= slot->leader_epoch)
         return;
-    if (slot->is_led)
-        slot_unload(slot);
     slot->leader_epoch = assigned->leader_epoch;
     slot->is_led = is_led;
     slot->retry_ms = 0;

@@ -93,23 +93,38 @@ const struct metadata_image *metadata_acquire(struct metadata *md)
     return image;
 }
 
-enum pst_status metadata_subscribe(struct metadata *md, metadata_subscriber subscriber, void *arg)
+static enum pst_status add_subscription(struct metadata *md, struct subscription subscription)
 {
     if (md->subscription_count == METADATA_SUBSCRIBERS_MAX)
         return PST_FULL;
-    md->subscriptions[md->subscription_count++] = (struct subscription){subscriber, arg};
+    md->subscriptions[md->subscription_count++] = subscription;
     return PST_OK;
+}
+
+enum pst_status metadata_subscribe(struct metadata *md, metadata_subscriber subscriber, void *arg)
+{
+    return add_subscription(md, (struct subscription){subscriber, arg, false});
+}
+
+enum pst_status metadata_subscribe_early(struct metadata *md, metadata_subscriber subscriber, void *arg)
+{
+    return add_subscription(md, (struct subscription){subscriber, arg, true});
 }
 
 void md_publish(struct metadata *md, struct image_change *change)
 {
     const struct metadata_image *old = md->image;
 
+    for (unsigned i = 0; i < md->subscription_count; i++)
+        if (md->subscriptions[i].is_early)
+            md->subscriptions[i].subscriber(md->subscriptions[i].arg, change->next, &change->delta);
     pthread_mutex_lock(&md->image_lock);
     md->image = change->next;
     pthread_mutex_unlock(&md->image_lock);
     change->next = NULL;
     for (unsigned i = 0; i < md->subscription_count; i++) {
+        if (md->subscriptions[i].is_early)
+            continue;
         delay_point(DELAY_IMAGE);
         md->subscriptions[i].subscriber(md->subscriptions[i].arg, md->image, &change->delta);
     }

@@ -114,6 +114,10 @@ typedef void (*metadata_subscriber)(void *arg, const struct metadata_image *imag
 
 /* PST_FULL: too many. */
 MUST_CHECK enum pst_status metadata_subscribe(struct metadata *md, metadata_subscriber subscriber, void *arg);
+/* The same for a subscriber that is called before metadata_acquire can return the image.  Mail that it posts
+ * is therefore ahead of every request that was checked against this image.  It must be quick. */
+MUST_CHECK enum pst_status metadata_subscribe_early(struct metadata *md, metadata_subscriber subscriber,
+                                                    void *arg);
 
 /* ---- intents ---- */
 

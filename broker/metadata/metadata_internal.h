@@ -37,6 +37,7 @@ struct metadata_provider {
 struct subscription {
     metadata_subscriber subscriber;
     void *arg;
+    bool is_early;
 };
 
 struct metadata {

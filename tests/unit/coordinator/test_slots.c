@@ -69,8 +69,8 @@ static struct metadata_partition *partition_led_by(int32_t leader, int32_t leade
     return partition;
 }
 
-/* The control thread hears who leads. */
-static void elect(struct cluster *cluster, int32_t leader, int32_t leader_epoch)
+/* The control thread hears who leads.  Without `is_applied` it gets no further than the early subscribers. */
+static void publish(struct cluster *cluster, int32_t leader, int32_t leader_epoch, bool is_applied)
 {
     struct image_change change;
 
@@ -83,10 +83,18 @@ static void elect(struct cluster *cluster, int32_t leader, int32_t leader_epoch)
     metadata_release(cluster->image);
     cluster->image = change.next;
     change.next = NULL;
-    partition_assign(cluster->partition,
-                     metadata_topic_find(cluster->image, STR_LITERAL(TXN_TOPIC))->partitions[0], 1);
-    coordinator_image_changed(cluster->coordinator, cluster->image, &change.delta);
+    coordinator_image_coming(cluster->coordinator, cluster->image, &change.delta);
+    if (is_applied) {
+        partition_assign(cluster->partition,
+                         metadata_topic_find(cluster->image, STR_LITERAL(TXN_TOPIC))->partitions[0], 1);
+        coordinator_image_changed(cluster->coordinator, cluster->image, &change.delta);
+    }
     image_change_end(&change);
+}
+
+static void elect(struct cluster *cluster, int32_t leader, int32_t leader_epoch)
+{
+    publish(cluster, leader, leader_epoch, true);
 }
 
 /* The other replica fetches from the end of the log: it has everything. */
@@ -264,6 +272,17 @@ static void a_lost_lead_ends_requests_until_the_next_one(void **state)
     assert_int_equal(ask_about(cluster, "a", KAFKA_NOT_COORDINATOR), KAFKA_NONE);
 }
 
+static void a_shard_ends_before_a_later_epoch_is_visible(void **state)
+{
+    struct cluster *cluster = *state;
+
+    elect(cluster, 1, 5);
+    assert_int_equal(ask_about(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE),
+                     KAFKA_TRANSACTIONAL_ID_NOT_FOUND);
+    publish(cluster, OTHER, 6, false);
+    assert_int_equal(ask_about(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE), KAFKA_NOT_COORDINATOR);
+}
+
 static void the_end_does_not_wait_for_replicas(void **state)
 {
     struct cluster *cluster = *state;
@@ -338,6 +357,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_leader_answers_what_its_replicas_have, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_lost_lead_ends_requests_until_the_next_one, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_shard_ends_before_a_later_epoch_is_visible, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_end_does_not_wait_for_replicas, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_write_of_a_deposed_coordinator_is_not_acknowledged, set_up,
                                         tear_down),
