@@ -1,12 +1,13 @@
-"""What must be true once the cluster is whole again, whatever has happened to it."""
+"""What must be true once all replicas are in sync again, whatever has happened to the cluster.
+
+Each check returns the violations that it finds. It raises AssertionError while it cannot tell yet, and the caller retries."""
 import struct
 from collections import Counter
 
-from load import Offsets, Transactions, Writer
-from nodes import eventually
+from load import Flood, Transactions, Writer
 from penstock import parse_batches
 from routes import Routes, committed_offset
-from transactions import read_committed
+from transactions import fetch, read_committed
 
 
 def read_replica(routes: Routes, node_id: int, topic: str, partition: int) -> bytes:
@@ -40,17 +41,38 @@ def first_difference(a: list, b: list) -> str:
 
 
 def check_writer(routes: Routes, writer: Writer) -> list[str]:
-    """What was acknowledged is there once and in order; the last batch may be, as a whole."""
+    """Every acknowledged record is there once and in order, with a valid CRC."""
     data = read_replica(routes, routes.leader(writer.topic, writer.partition), writer.topic, writer.partition)
     found = [value for _, _, value in parse_batches(data)]
-    if found in (writer.acknowledged, writer.acknowledged + writer.doubtful):
+    assert found == writer.acknowledged or found != writer.acknowledged[:len(found)], \
+        "%s: %d records were acknowledged, the log has %d" % (writer.name, len(writer.acknowledged), len(found))
+    if found == writer.acknowledged:
         return []
-    return ["%s: the log and what was acknowledged differ %s" % (writer.name, first_difference(found, writer.acknowledged))]
+    return ["%s: the log differs from what was acknowledged %s" % (writer.name, first_difference(found, writer.acknowledged))]
+
+
+def check_floods(routes: Routes, floods: list[Flood]) -> list[str]:
+    """Every acknowledged record is at the offset that the broker has named."""
+    topic, lost = floods[0].topic, []
+    for partition in range(Flood.PARTITIONS):
+        acknowledged = [pair for flood in floods for pair in flood.acknowledged[partition]]
+        if not acknowledged:
+            continue
+        data = read_replica(routes, routes.leader(topic, partition), topic, partition)
+        size = 12 + struct.unpack_from(">i", data, 8)[0] if data else 1
+        end = max(acknowledged)[0] + 1
+        assert len(data) >= end * size, "%s-%d: offset %d was acknowledged, the log ends at %d" % (topic, partition, end - 1, len(data) // size)
+        lost += [(partition, offset, value) for offset, value in acknowledged if data.find(value, offset * size, (offset + 1) * size) < 0]
+    return ["%s: %d acknowledged records are lost, the first in partition %d at offset %d: %r" % (topic, len(lost), *lost[0])] if lost else []
 
 
 def check_transactions(routes: Routes, workers: list[Transactions]) -> list[str]:
     """Committed ones are in every partition once, aborted ones nowhere, others here and there or not at all."""
     faults, topic, partitions = [], workers[0].topic, workers[0].partitions
+    for partition in range(partitions):
+        part = fetch(routes.to(routes.leader(topic, partition)), topic, 0, partition)
+        assert part["errorCode"] == 0 and part["lastStableOffset"] == part["highWatermark"], \
+            "%s-%d: error %d, a transaction is open at offset %d" % (topic, partition, part["errorCode"], part["lastStableOffset"])
     seen = [Counter(read_committed(routes.to(routes.leader(topic, partition)), topic, partition))
             for partition in range(partitions)]
     for worker in workers:
@@ -69,24 +91,9 @@ def check_transactions(routes: Routes, workers: list[Transactions]) -> list[str]
     return faults
 
 
-def check_offsets(worker: Offsets) -> list[str]:
-    found = worker.read()
-    return [] if found in (worker.committed, worker.committed + 1) else [
-        "%s: offset %d was committed, %d is read" % (worker.name, worker.committed, found)]
-
-
 def check_replicas(routes: Routes, topic: str, partitions: int, nodes: list[int]) -> list[str]:
-    """All have the same bytes, as soon as they have heard how far they may show them."""
-    faults = []
+    """All replicas have the same bytes, as soon as they know the same high watermark."""
     for partition in range(partitions):
-        def same(partition: int = partition) -> bool:
-            replicas = [read_replica(routes, node_id, topic, partition) for node_id in nodes]
-            lengths = [len(data) for data in replicas]
-            assert len(set(lengths)) == 1, "lengths %s at %s" % (lengths, nodes)
-            return all(data == replicas[0] for data in replicas) or "differ"
-        try:
-            if eventually(same, 20) == "differ":
-                faults.append("%s-%d: the replicas differ" % (topic, partition))
-        except AssertionError as error:
-            faults.append("%s-%d: the replicas do not become equal: %s" % (topic, partition, error))
-    return faults
+        replicas = [read_replica(routes, node_id, topic, partition) for node_id in nodes]
+        assert len(set(replicas)) == 1, "the replicas of %s-%d differ; their sizes are %s" % (topic, partition, [len(data) for data in replicas])
+    return []

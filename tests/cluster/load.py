@@ -1,64 +1,65 @@
-"""Clients that keep a history: what they asked for, what they were promised, and what they cannot know.
+"""Clients that keep a history: what they sent, what was acknowledged, and what they cannot know.
 
-Each is a thread with connections of its own. It asks again until it has an answer or the cluster is given up, as clients
-do, and writes down a `Fault` where an answer breaks a promise already. history.py looks for the others at the end."""
+Each worker is a thread with its own connections. It retries for ever, as clients do; the test decides when it has to make
+progress. A worker records a fault when a response already breaks a guarantee. history.py finds the rest at the end."""
+import collections
 import os
+import struct
 import subprocess
 import threading
 import time
+from collections.abc import Callable
 
 import penstock
-from nodes import Cluster, Failure
-from penstock import batch
-from routes import DUPLICATE, GROUP, PASSING, Producer, Refused, Routes
+from nodes import Cluster
+from penstock import array, batch, string
+from routes import DUPLICATE, GROUP, PASSING, Producer, Refused, RoamingRoutes
+from transactions import read_committed
 
-GIVE_UP_SECONDS = 120
+TRANSIENT = (OSError, penstock.Closed, AssertionError)
+UNKNOWN_TOPIC, TOPIC_EXISTS = 3, 36
 
 
 class Fault(Exception):
-    """A broken promise."""
+    """A response that breaks a guarantee."""
 
 
 class Worker(threading.Thread):
-    """Calls turn() until it is told to end."""
+    """Calls turn() until `ending` is set. `successes` counts completed operations; `problem` is the latest reason for a retry."""
 
-    def __init__(self, cluster: Cluster, name: str, pause: float = 0.01) -> None:
+    def __init__(self, cluster: Cluster, name: str, pause: float = 0.02) -> None:
         super().__init__(name=name, daemon=True)
-        self.routes, self.pause, self.ending = Routes(cluster), pause, threading.Event()
+        self.routes, self.pause, self.ending = RoamingRoutes(cluster), pause, threading.Event()
         self.fault: str | None = None
-        self.turns = 0
+        self.problem = "no error"
+        self.successes = 0
 
     def run(self) -> None:
         try:
             self.begin()
-            while not self.ending.is_set():
+            while not self.ending.wait(self.pause):
                 self.turn()
-                self.turns += 1
-                time.sleep(self.pause)
-        except Exception as error:  # the test says which worker and goes on checking
+            self.finish()
+        except Exception as error:  # the main thread reports it
             self.fault = "%s: %s" % (type(error).__name__, error)
 
     def begin(self) -> None:
-        """What comes before the first turn."""
+        """Runs before the first turn."""
 
     def turn(self) -> None:
         raise NotImplementedError
 
-    def persist(self, ask: "callable", what: str) -> object:
-        """Until ask() returns something but None. Errors of connections and of Passing pass."""
-        end = time.monotonic() + GIVE_UP_SECONDS
-        problem: object = None
-        while time.monotonic() < end:
+    def finish(self) -> None:
+        """Runs after the last turn."""
+
+    def persist(self, attempt: Callable[[], object]) -> object:
+        """Retries until attempt() raises no transient error."""
+        while True:
             try:
-                answer = ask()
-                if answer is not None:
-                    return answer
-            except Fault:
-                raise
-            except (OSError, penstock.Closed, AssertionError, Failure) as error:
-                problem = repr(error)
-            time.sleep(0.05)
-        raise Fault("%s: no answer in %d s, last: %s" % (what, GIVE_UP_SECONDS, problem))
+                return attempt()
+            except TRANSIENT as error:
+                self.problem = repr(error)[:200]
+            time.sleep(0.1)
 
 
 class Writer(Worker):
@@ -68,48 +69,92 @@ class Writer(Worker):
         super().__init__(cluster, "writer-%d" % partition)
         self.topic, self.partition = topic, partition
         self.acknowledged: list[bytes] = []
-        self.doubtful: list[bytes] = []  # sent when the test ended
-        self.next = 0
+        self.leader: int | None = None
 
     def begin(self) -> None:
-        def asked() -> tuple[int, int] | None:
-            answer = self.routes.ask_any("InitProducerId", 4, {"transactionalId": None, "transactionTimeoutMs": 60000})
-            return (answer["producerId"], answer["producerEpoch"]) if answer["errorCode"] == 0 else None
-        self.producer = self.persist(asked, "a producer id")
+        def initialize() -> tuple[int, int]:
+            response = self.routes.ask_any("InitProducerId", 4, {"transactionalId": None, "transactionTimeoutMs": 60000})
+            assert response["errorCode"] == 0, response
+            return response["producerId"], response["producerEpoch"]
+        self.producer = self.persist(initialize)
 
     def turn(self) -> None:
-        values = [b"%d-%d" % (self.partition, self.next + i) for i in range(1 + self.next % 3)]
-        data = batch(values, producer=(*self.producer, self.next))
-        self.doubtful = values
+        sequence = len(self.acknowledged)
+        values = [b"%d-%d" % (self.partition, sequence + i) for i in range(1 + self.successes % 3)]
+        data = batch(values, producer=(*self.producer, sequence))
 
-        def produced() -> bool | None:
-            answer = self.routes.ask(self.routes.leader(self.topic, self.partition), "Produce", 9, {
+        def produce() -> None:
+            leader, self.leader = self.leader or self.routes.leader(self.topic, self.partition), None
+            result = self.routes.ask(leader, "Produce", 9, {
                 "transactionalId": None, "acks": -1, "timeoutMs": 5000,
-                "topicData": [{"name": self.topic, "partitionData": [{"index": self.partition, "records": data}]}]})
-            error = answer["responses"][0]["partitionResponses"][0]["errorCode"]
-            if error in (0, DUPLICATE):
-                return True
-            if error not in PASSING:
-                raise Fault("error %d at sequence %d" % (error, self.next))
-            return None
+                "topicData": [{"name": self.topic, "partitionData": [{"index": self.partition, "records": data}]}]}
+            )["responses"][0]["partitionResponses"][0]
+            error = result["errorCode"]
+            assert error not in PASSING, "error %d from broker %d" % (error, leader)
+            if error not in (0, DUPLICATE):
+                raise Fault("broker %d returned error %d for sequence %d" % (leader, error, sequence))
+            if error == 0 and result["baseOffset"] != sequence:
+                raise Fault("%d records were acknowledged, but broker %d put the next at offset %d" % (sequence, leader, result["baseOffset"]))
+            self.leader = leader
 
-        self.persist(produced, "Produce")
+        self.persist(produce)
         self.acknowledged += values
-        self.doubtful = []
-        self.next += len(values)
+        self.successes += 1
+
+
+class Flood(Worker):
+    """Keeps one broker saturated with pipelined acks=all requests for all partitions of a topic, whether it leads them or not.
+
+    The producer is not idempotent and never retries. Every request has its own value, and all batches have the same size."""
+
+    PARTITIONS, IN_FLIGHT = 32, 32
+
+    def __init__(self, cluster: Cluster, topic: str, node_id: int) -> None:
+        super().__init__(cluster, "flood-%d" % node_id, 0.01)
+        self.topic, self.node_id, self.sent = topic, node_id, 0
+        self.acknowledged: list[list[tuple[int, bytes]]] = [[] for _ in range(self.PARTITIONS)]  # offset and value
+
+    def send(self, client: penstock.Client) -> bytes:
+        self.sent += 1
+        value = b"%d-%09d" % (self.node_id, self.sent)
+        data = batch([value])
+        parts = [struct.pack(">ii", index, len(data)) + data for index in range(self.PARTITIONS)]
+        client.send(0, 3, string(None) + struct.pack(">hi", -1, 5000) + array([string(self.topic) + array(parts)]))
+        return value
+
+    def receive(self, client: penstock.Client, value: bytes) -> bool:
+        """Returns whether any partition has acknowledged the value."""
+        results = struct.iter_unpack(">ihqq", client.receive()[1].data[14 + len(self.topic):-4])
+        accepted = [(index, offset) for index, error, offset, _ in results if error == 0]
+        for index, offset in accepted:
+            self.acknowledged[index].append((offset, value))
+        self.successes += bool(accepted)
+        return bool(accepted)
+
+    def turn(self) -> None:
+        """Probes with one request, and keeps the pipeline full for as long as the broker accepts records."""
+        try:
+            client = self.routes.to(self.node_id)
+            pending = collections.deque([self.send(client)])
+            while pending:
+                if self.receive(client, pending.popleft()) and not self.ending.is_set():
+                    pending.extend([self.send(client) for _ in range(self.IN_FLIGHT - len(pending))])
+        except (OSError, penstock.Closed) as error:
+            self.problem = repr(error)
+            self.routes.forget()
 
 
 class Transactions(Worker):
     """A transactional producer that writes the number of its transaction into every partition, and as an offset of its group."""
 
     def __init__(self, cluster: Cluster, topic: str, partitions: int, number: int, epochs: bool) -> None:
-        super().__init__(cluster, "txn-%d" % number)
+        super().__init__(cluster, "txn-%d" % number, 0.05)
         self.topic, self.partitions, self.number, self.epochs = topic, partitions, number, epochs
         self.group = "txn-%d" % number
         self.committed: list[int] = []
         self.doubtful: list[int] = []
         self.aborted: list[int] = []
-        self.next = self.refused = 0
+        self.next = 0
         self.producer: Producer | None = None
 
     def turn(self) -> None:
@@ -117,42 +162,95 @@ class Transactions(Worker):
         commit = number % 4 != 3
         try:
             if self.producer is None:
-                self.producer = Producer(self.routes, "txn-%d" % self.number, self.epochs)
+                self.producer = Producer(self.routes, self.name, self.epochs)
             for partition in range(self.partitions):
                 self.producer.send(self.topic, partition, [b"%d-%d" % (self.number, number)])
             self.producer.commit_offset(self.group, self.topic, number)
             ends = True
             self.producer.end(commit)
-        except (Refused, AssertionError):  # a new producer aborts it, unless that was the answer to a repeated EndTxn
-            self.producer = None
-            self.refused += 1
+        except (Refused, AssertionError) as error:  # a new producer aborts it, unless this was the response to a repeated EndTxn
+            self.producer, self.problem = None, repr(error)[:200]
             (self.doubtful if ends and commit else self.aborted).append(number)
         else:
             (self.committed if commit else self.aborted).append(number)
+            self.successes += 1
+
+    def finish(self) -> None:
+        """Leaves no transaction open."""
+        while self.producer is None:
+            self.turn()
+
+
+class NewTopics(Worker):
+    """Creates a topic, writes to it in a transaction at once, commits, reads the record as read_committed, and deletes the topic.
+
+    Every third topic is deleted before the commit, which must not block the next transaction."""
+
+    def __init__(self, cluster: Cluster, name: str, pause: float, assignment: Callable[[], list[list[int]]] | None = None) -> None:
+        super().__init__(cluster, name, pause)
+        self.assignment, self.next = assignment, 0
+        self.producer: Producer | None = None
+
+    def create(self, topic: str) -> None:
+        layout = {"numPartitions": 2, "replicationFactor": 3}
+        if self.assignment:
+            layout = {"numPartitions": -1, "replicationFactor": -1,
+                      "assignments": [{"partitionIndex": index, "brokerIds": ids} for index, ids in enumerate(self.assignment())]}
+        result = self.routes.ask_any("CreateTopics", 5, {"timeoutMs": 5000, "topics": [{"name": topic, **layout}]})["topics"][0]
+        assert result["errorCode"] in (0, TOPIC_EXISTS), result
+
+    def delete(self, topic: str) -> None:
+        result = self.routes.ask_any("DeleteTopics", 4, {"timeoutMs": 5000, "topicNames": [topic]})["responses"][0]
+        assert result["errorCode"] in (0, UNKNOWN_TOPIC), result
+
+    def read(self, topic: str) -> None:
+        try:
+            values = read_committed(self.routes.to(self.routes.leader(topic, 0)), topic, 0)
+        except (OSError, penstock.Closed):
+            self.routes.forget()
+            raise
+        assert values == [topic.encode()], "a transaction in %s was committed, but read_committed returns %s" % (topic, values)
+
+    def turn(self) -> None:
+        topic, self.next = "%s-%d" % (self.name, self.next), self.next + 1
+        try:
+            self.producer = self.producer or Producer(self.routes, self.name)
+            self.persist(lambda: self.create(topic))
+            self.producer.send(topic, 0, [topic.encode()])
+            if self.next % 3 == 0:
+                self.persist(lambda: self.delete(topic))
+            self.producer.end()
+            if self.next % 3 != 0:
+                self.persist(lambda: self.read(topic))
+            self.successes += 1
+        except (Refused, AssertionError) as error:
+            self.producer, self.problem = None, repr(error)[:200]
+        self.persist(lambda: self.delete(topic))
 
 
 class Offsets(Worker):
-    """Commits ever higher offsets of a group without members, and reads them back."""
+    """Commits ever higher offsets of a group without members, and reads each back before it commits the next."""
 
     def __init__(self, cluster: Cluster, topic: str, number: int) -> None:
-        super().__init__(cluster, "offsets-%d" % number, 0.02)
+        super().__init__(cluster, "offsets-%d" % number)
         self.topic, self.group, self.committed = topic, "offsets-%d" % number, -1
 
     def turn(self) -> None:
         offset = self.committed + 1
-        self.routes.ask_coordinator(self.group, GROUP, "OffsetCommit", 8, {
+        self.persist(lambda: self.routes.ask_coordinator(self.group, GROUP, "OffsetCommit", 8, {
             "groupId": self.group, "generationIdOrMemberEpoch": -1, "memberId": "", "topics": [
                 {"name": self.topic, "partitions": [{"partitionIndex": 0, "committedOffset": offset}]}]},
-            lambda a: a["topics"][0]["partitions"][0]["errorCode"])
+            lambda a: a["topics"][0]["partitions"][0]["errorCode"]))
         self.committed = offset
-        found = self.read()
-        if found != offset:
-            raise Fault("offset %d was committed, then %d was read" % (offset, found))
+        self.persist(self.verify)  # a deposed coordinator may return an old offset for a while; a lost commit never comes back
+        self.successes += 1
 
-    def read(self) -> int:
-        answer = self.routes.ask_coordinator(self.group, GROUP, "OffsetFetch", 7, {
+    def verify(self) -> bool:
+        response = self.routes.ask_coordinator(self.group, GROUP, "OffsetFetch", 7, {
             "groupId": self.group, "topics": [{"name": self.topic, "partitionIndexes": [0]}]})
-        return answer["topics"][0]["partitions"][0]["committedOffset"]
+        found = response["topics"][0]["partitions"][0]["committedOffset"]
+        assert found == self.committed, "offset %d was committed, but %d is read" % (self.committed, found)
+        return True
 
 
 class Member:
@@ -160,7 +258,8 @@ class Member:
 
     def __init__(self, cluster: Cluster, topic: str, group: str, number: int) -> None:
         self.name, self.seen = "member-%d" % number, set()
-        self.errors = open(os.path.join(cluster.folder, self.name), "ab")
+        self.log = os.path.join(cluster.folder, self.name)
+        self.errors = open(self.log, "ab")
         self.process = subprocess.Popen(
             [os.path.join(penstock.BUILD, "penstock"), "consume", "-b", cluster.bootstrap(), "-G", group, "-o", "beginning", topic,
              "-X", "session.timeout.ms=10000", "-X", "auto.commit.interval.ms=500"],
@@ -172,6 +271,6 @@ class Member:
             self.seen.add(line.rstrip(b"\n"))
 
     def stop(self) -> None:
-        self.process.terminate()
+        self.process.kill()
         self.process.wait()
         self.errors.close()

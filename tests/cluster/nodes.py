@@ -3,6 +3,7 @@
 Every node is a process that this test has started, on 127.0.0.1, with its data below one folder."""
 import os
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -11,9 +12,10 @@ from collections.abc import Iterable
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(os.path.dirname(HERE), name) for name in ("clients", "integration")]
 
+import kafka  # noqa: E402
 import penstock  # noqa: E402
 from install import INSTALL, QUICK_JVM, Failure, java, tail  # noqa: E402
-from kafka import START_SECONDS, free_ports  # noqa: E402
+from kafka import START_SECONDS  # noqa: E402
 
 CLUSTER_ID = "clusterAAAAAAAAAAAAAAA"
 SESSION_MS = 3000  # Kafka's default is 9 s: tests see failures sooner
@@ -30,6 +32,23 @@ log.cleaner.dedupe.buffer.size=2097152
 TOPICS = {"offsets.topic.num.partitions": 4, "transaction.state.log.num.partitions": 4, "transaction.state.log.min.isr": 2,
           "group.initial.rebalance.delay.ms": 0}
 
+RESERVED: list[socket.socket] = []
+
+
+def free_ports(count: int) -> list[int]:
+    """Ports that stay reserved while their node is down, so that neither this test nor one beside it picks them again.
+
+    A server with SO_REUSEADDR can listen on a reserved port. Without a server, connections to it are refused."""
+    ports = []
+    while len(ports) < count:
+        (port,) = kafka.free_ports(1)
+        holder = socket.socket()
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(("127.0.0.1", port))
+        RESERVED.append(holder)
+        ports.append(port)
+    return ports
+
 
 class Node:
     """One process of Apache Kafka."""
@@ -41,9 +60,14 @@ class Node:
         with open(self.config, "w") as f:
             f.write(settings + COMMON + "log.dirs=%s\n" % os.path.join(folder, "data"))
 
-    def format(self, features: Iterable[str]) -> None:
+    def configure(self, settings: Iterable[str]) -> None:
+        """Adds settings that override all earlier ones."""
+        with open(self.config, "a") as f:
+            f.writelines(line + "\n" for line in settings)
+
+    def format(self, features: Iterable[str], arguments: Iterable[str] = ()) -> None:
         with open(self.log, "ab") as out:
-            command = java("kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", self.config,
+            command = java("kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", self.config, *arguments,
                            *(part for feature in features for part in ("--feature", feature)))
             if subprocess.run(command, timeout=START_SECONDS, stdin=subprocess.DEVNULL, stdout=out, stderr=out).returncode:
                 raise Failure("Kafka's storage could not be formatted: " + tail(self.log, 5))

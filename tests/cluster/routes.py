@@ -1,4 +1,6 @@
 """Requests that find their broker: the leader of a partition, or the coordinator of a group or transactional id."""
+import time
+
 from nodes import Cluster, eventually
 from penstock import Client, Closed, batch
 from messages import ask
@@ -8,8 +10,8 @@ GROUP, TXN = 0, 1
 ANSWER_SECONDS = 8  # a broker that is stopped does not say so
 PATIENCE_SECONDS = 90
 # loading, not available, not the coordinator; not the leader, no topic yet; timed out, storage, too few replicas; a
-# transaction that still ends; epochs that the other side has not heard of
-PASSING = (14, 15, 16, 6, 3, 5, 7, 56, 19, 20, 51, 74, 75)
+# transaction that still ends; epochs that the other side has not heard of; replica not available, network error
+PASSING = (14, 15, 16, 6, 3, 5, 7, 56, 19, 20, 51, 74, 75, 9, 13)
 DUPLICATE = 46
 
 
@@ -88,6 +90,35 @@ class Routes:
                 raise Refused("%s for %s: error %d" % (name, key, error))
             return answer
         return eventually(answered, PATIENCE_SECONDS, "%s for %s" % (name, key))
+
+
+class RoamingRoutes(Routes):
+    """Routes that behave like a real client during faults.
+
+    They ask a different broker for metadata every two seconds, and ignore a leader whose epoch is older than one seen before.
+    The caller must not reuse the name of a deleted topic."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self.epochs: dict[tuple[str, int], int] = {}
+        self.moved, self.asked = time.monotonic(), 0
+
+    def ask_any(self, name: str, version: int, body: dict) -> dict:
+        if time.monotonic() - self.moved > 2:
+            self.last = (self.last + 1) % (len(self.cluster.brokers) + len(self.cluster.apache))
+        response = super().ask_any(name, version, body)
+        if self.asked != self.last:
+            self.moved, self.asked = time.monotonic(), self.last
+        return response
+
+    def leader(self, topic: str, partition: int) -> int:
+        found = self.ask_any("Metadata", 9, {"topics": [{"name": topic}], "allowAutoTopicCreation": False})["topics"][0]
+        assert found["errorCode"] == 0, found
+        part = next(part for part in found["partitions"] if part["partitionIndex"] == partition)
+        assert part["leaderId"] >= 0, "%s-%d has no leader" % (topic, partition)
+        assert part["leaderEpoch"] >= self.epochs.get((topic, partition), -1), "the metadata of %s-%d is stale" % (topic, partition)
+        self.epochs[topic, partition] = part["leaderEpoch"]
+        return part["leaderId"]
 
 
 class Producer:

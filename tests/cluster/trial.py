@@ -1,113 +1,109 @@
-"""A cluster, its load, what goes wrong, and the verdict."""
-import glob
+"""One chaos run: a cluster, its load, a sequence of faults, and the check of the history."""
+import argparse
 import time
+from collections.abc import Iterator
 
-from history import check_offsets, check_replicas, check_transactions, check_writer
-from load import Member, Offsets, Transactions, Writer
-from nodes import Cluster, eventually
-from install import Skip
-from routes import Routes
-from trouble import Faults, Link, add_with_inner
-
-__all__ = ["Skip", "Trial"]
+from history import check_replicas, check_transactions, check_writer
+from load import Member, NewTopics, Offsets, Transactions, Writer
+from testbed import BROKERS, Testbed, Violation, sanitizer_reports
+from trouble import Faults, say
 
 PARTITIONS = 3
-REPLICAS = {"offsets.topic.replication.factor": 3, "transaction.state.log.replication.factor": 3}
-SETTINGS = ["%s=%s" % pair for pair in REPLICAS.items()] + ["replica.lag.time.max.ms=5000"]
-CLOCKS = {1: "+30m", 2: "-30m"}  # beyond an hour the client is refused: message.timestamp.after.max.ms
-
-
-def with_clock(node_id: int) -> list[str]:
-    """What runs a broker of ours whose clock is wrong; time goes on as it does."""
-    library = glob.glob("/usr/lib/*/faketime/libfaketime.so.1")
-    if not library:
-        raise Skip("clocks cannot be set apart without libfaketime: apt-get install libfaketime")
-    if node_id not in CLOCKS:
-        return []
-    # not by the command faketime, which would be killed in place of the broker
-    return ["env", "LD_PRELOAD=" + library[0], "FAKETIME=" + CLOCKS[node_id], "FAKETIME_DONT_FAKE_MONOTONIC=1"]
 
 
 class Trial:
-    def __init__(self, seed: int, seconds: int, apache: bool, controllers: int, kinds: list[str], clocks: bool = False) -> None:
-        self.seed, self.seconds, self.apache, self.kinds, self.clocks = seed, seconds, apache, kinds, clocks
-        self.cluster = Cluster(controllers=controllers)
-        self.links: dict[int, Link] = {}
+    def __init__(self, options: argparse.Namespace) -> None:
+        self.options = options
+        self.bed = Testbed(options.controllers, options.patience)
+        self.faults = Faults(self.bed, options.seed)
+        cluster = self.bed.cluster
+        self.writers = [Writer(cluster, "plain", partition) for partition in range(PARTITIONS)]
+        self.transactions = [Transactions(cluster, "txn", PARTITIONS, number, number % 2 == 0) for number in range(2)]
+        self.offsets = [Offsets(cluster, "plain", number) for number in range(2)]
+        self.topics = NewTopics(cluster, "new", 0.3)
         self.members: list[Member] = []
 
-    def wrapper(self, node_id: int) -> list[str]:
-        return with_clock(node_id) if self.clocks else []
-
     def run(self) -> list[str]:
-        with self.cluster:
-            try:
-                return self.run_load(self.cluster)
-            finally:
-                for member in self.members:  # they wait for their coordinator while they leave
-                    member.stop()
+        """Returns the violations."""
+        try:
+            self.set_up()
+            self.inject_faults()
+            found = self.check_history()
+            for node_id in self.bed.daemons:  # a sanitizer reports leaks only at a normal exit
+                self.bed.stop(node_id)
+        except Violation as violation:
+            found = [str(violation)]
+        finally:
+            for member in self.members:
+                member.stop()
+            self.bed.cluster.stop()
+        return found + sanitizer_reports(process.log for process in [*self.bed.daemons.values(), *self.members])
 
-    def run_load(self, cluster: Cluster) -> list[str]:
-        if self.apache:
-            for node_id in (1, 2):
-                broker = cluster.add(node_id, SETTINGS)
-                broker.wrapper = self.wrapper(node_id)
-                broker.start()
-            cluster.add_apache(3, SETTINGS)
-        else:
-            for node_id in (1, 2, 3):
-                self.links[node_id] = Link()
-                add_with_inner(cluster, node_id, SETTINGS, self.links[node_id], self.wrapper(node_id))
-        routes = Routes(cluster)
+    def set_up(self) -> None:
+        bed, options = self.bed, self.options
+        bed.build(options.disks, options.secured, options.apache, options.clocks, options.upgrade_from)
         for topic in ("plain", "txn"):
-            routes.create_topic(topic, PARTITIONS, 3, {"min.insync.replicas": "2"})
-        writers = [Writer(cluster, "plain", partition) for partition in range(PARTITIONS)]
-        transactions = [Transactions(cluster, "txn", PARTITIONS, number, number % 2 == 0) for number in range(3)]
-        offsets = [Offsets(cluster, "plain", number) for number in range(2)]
-        workers = [*writers, *transactions, *offsets]
+            bed.wait(lambda: bed.routes.create_topic(topic, PARTITIONS, 3, {"segment.ms": "60000"}) or True, "the topic " + topic)
+        # An old daemon may lose the marker of a transaction in a new topic, so that load begins after the upgrade.
+        self.start_workers([*self.writers, *self.transactions, *self.offsets])
+        self.members = [Member(bed.cluster, "plain", "readers", number) for number in range(2)]
+        if options.upgrade_from:
+            self.inject("upgrade")
+        self.start_workers([self.topics])
+
+    def start_workers(self, workers: list) -> None:
+        self.bed.workers += workers
         for worker in workers:
             worker.start()
-        self.members = [Member(cluster, "plain", "readers", number) for number in range(2)]
-        self.break_things(workers)
-        for worker in workers:
-            worker.ending.set()
-        for worker in workers:
-            worker.join(180)
-        found = ["%s: %s" % (worker.name, worker.fault or "it does not end")
-                 for worker in workers if worker.fault or worker.is_alive()]
-        found += ["%s has done nothing" % worker.name for worker in workers if not worker.turns]
-        print("  %s" % ", ".join("%s %d" % (worker.name, worker.turns) for worker in workers), flush=True)
-        return found + self.judge(routes, writers, transactions, offsets)
+        self.bed.wait_for_progress(workers, "before any fault")
+        self.bed.wait_until_in_sync()
 
-    def break_things(self, workers: list) -> None:
-        faults = Faults(self.cluster, self.seed, self.links)
-        faults.wait_until_whole()
-        end = time.monotonic() + self.seconds
-        while time.monotonic() < end and not any(worker.fault for worker in workers):
-            time.sleep(faults.random.uniform(0.5, 2))
-            begun = time.monotonic()
-            faults.one(self.kinds)
-            faults.wait_until_whole()
-            print(": whole again after %.1f s" % (time.monotonic() - begun), flush=True)
+    def schedule(self) -> Iterator[str]:
+        """Every fault once, in an order that the seed decides, and so again until the time is over."""
+        names, end = self.options.faults or self.faults.available(), time.monotonic() + self.options.seconds
+        while True:
+            for name in self.faults.random.sample(names, len(names)):
+                yield name
+                if self.options.seconds and time.monotonic() > end:
+                    return
+            if not self.options.seconds:
+                return
 
-    def judge(self, routes: Routes, writers: list[Writer], transactions: list[Transactions],
-              offsets: list[Offsets]) -> list[str]:
-        routes.forget()
-        nodes = sorted([*self.cluster.brokers, *self.cluster.apache])
-        found = [fault for writer in writers for fault in check_writer(routes, writer)]
-        found += check_transactions(routes, transactions)
-        found += [fault for worker in offsets for fault in check_offsets(worker)]
-        for topic in ("plain", "txn"):
-            found += check_replicas(routes, topic, PARTITIONS, nodes)
-        return found + self.check_members(writers)
+    def inject(self, name: str) -> None:
+        begun = time.monotonic()
+        print(time.strftime("%H:%M:%S ", time.gmtime()) + name, flush=True)
+        self.faults.inject(name)
+        say("recovered after %.1f s" % (time.monotonic() - begun))
 
-    def check_members(self, writers: list[Writer]) -> list[str]:
-        """The group has read everything, if not in the order it was written."""
-        wanted = {value for writer in writers for value in writer.acknowledged}
+    def inject_faults(self) -> None:
+        for name in self.schedule():
+            self.inject(name)
 
-        def missing() -> set[bytes]:
-            return wanted.difference(*(member.seen for member in self.members))
-        try:
-            eventually(lambda: not missing(), 60)
-        except AssertionError:
-            return ["the group has not read %d of %d records, %r for one" % (len(missing()), len(wanted), min(missing()))]
+    def check_history(self) -> list[str]:
+        bed = self.bed
+        self.faults.finish(bed.workers)
+        checks = [lambda writer=writer: check_writer(bed.routes, writer) for writer in self.writers]
+        checks += [lambda worker=worker: worker.verify() and [] for worker in self.offsets]
+        checks += [lambda topic=topic: check_replicas(bed.routes, topic, PARTITIONS, list(BROKERS)) for topic in ("plain", "txn")]
+        checks += [self.check_transactions, self.check_members]
+        return next(filter(None, map(bed.verdict, checks)), [])
+
+    def check_transactions(self) -> list[str]:
+        """A leader that has just been elected may hide the last transactions for a moment, so only a lasting fault counts."""
+        found = check_transactions(self.bed.routes, self.transactions)
+        assert not found, "; ".join(found[:5])
         return []
+
+    def check_members(self) -> list[str]:
+        """The consumer group has read every acknowledged record."""
+        wanted = {value for writer in self.writers for value in writer.acknowledged}
+        missing = wanted.difference(*(member.seen.copy() for member in self.members))
+        assert not missing, "the group has not read %d of %d records, for example %r" % (len(missing), len(wanted), min(missing))
+        return []
+
+    def summary(self) -> dict[str, int]:
+        committed = sum(len(worker.committed) for worker in self.transactions)
+        return {"faults injected": self.faults.injected.total(),
+                "records acknowledged": sum(len(writer.acknowledged) for writer in self.writers) + self.faults.flooded + committed * PARTITIONS,
+                "transactions committed": committed + self.topics.successes,
+                "offsets committed": sum(worker.successes for worker in self.offsets)}

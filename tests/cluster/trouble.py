@@ -1,84 +1,44 @@
-"""What goes wrong in a cluster, one thing after the other: each function says what it breaks, breaks it, and mends it."""
+"""The faults. Each one breaks something, demands the progress that Kafka's protocol still promises, and undoes the damage.
+
+Only one broker at a time loses data, and only while the other two are running or have stopped cleanly. With three replicas and
+min.insync.replicas=2 that is the most that the protocol survives: after a crash of all, the last leader is elected whatever it has."""
+import collections
+import contextlib
 import random
-import select
 import signal
-import socket
-import threading
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterator
 
-from nodes import SESSION_MS, Cluster, eventually, kafka_answers
-from routes import Routes
+import disks
+from history import check_floods
+from links import Link
+from load import Flood, NewTopics, Writer
+from nodes import SESSION_MS, Cluster
+from routes import TXN
+from testbed import BROKERS, Daemon, Testbed, Violation
 
-WHOLE_SECONDS = 120  # Apache's brokers take their time on a busy machine
-
-
-class Link:
-    """A TCP proxy in front of a broker's listener for other brokers. While it is cut nobody gets through."""
-
-    def __init__(self) -> None:
-        self.port, self.target, self.is_cut, self.open = 0, 0, False, set()
-        self.listen()
-
-    def listen(self) -> None:
-        self.listener: socket.socket | None = socket.create_server(("127.0.0.1", self.port))
-        self.port = self.listener.getsockname()[1]
-        threading.Thread(target=self.accept, args=(self.listener,), daemon=True).start()
-
-    def accept(self, listener: socket.socket) -> None:
-        while True:
-            try:
-                client, _ = listener.accept()
-            except OSError:  # refuse() has ended it
-                listener.close()
-                return
-            threading.Thread(target=self.carry, args=(client,), daemon=True).start()
-
-    def carry(self, client: socket.socket) -> None:
-        ends = [client]
-        try:
-            if self.is_cut:
-                return
-            ends.append(socket.create_connection(("127.0.0.1", self.target), 5))
-            self.open.update(ends)
-            while True:
-                for end in select.select(ends, [], [])[0]:
-                    data = end.recv(1 << 16)
-                    if not data:
-                        return
-                    ends[end is client].sendall(data)
-        except (OSError, ValueError):
-            pass  # one side has gone, or the link was cut
-        finally:
-            self.open.difference_update(ends)
-            for end in ends:
-                end.close()
-
-    def cut(self) -> None:
-        self.is_cut = True
-        for end in list(self.open):
-            try:
-                end.shutdown(socket.SHUT_RDWR)
-            except OSError:
-                pass
-
-    def refuse(self) -> None:
-        """The same as if nobody listened: a firewall that rejects, or a process that has died."""
-        self.listener.shutdown(socket.SHUT_RDWR)
-        self.listener = None
-        self.cut()
-
-    def mend(self) -> None:
-        self.is_cut = False
-        if self.listener is None:
-            self.listen()
+SESSION_SECONDS = SESSION_MS / 1000
+FAULTS: dict[str, str] = {}  # the name of each fault, and what it needs besides processes
 
 
-def add_with_inner(cluster: Cluster, node_id: int, settings: list[str], link: Link | None = None,
-                   wrapper: Iterable[str] = ()) -> None:
-    """A broker of ours with a listener for other brokers, which they reach through the link; clients and controllers do not."""
+def fault(needs: str = "") -> Callable:
+    def register(function: Callable) -> Callable:
+        FAULTS[function.__name__] = needs
+        return function
+    return register
+
+
+def say(text: str) -> None:
+    print("%s   %s" % (time.strftime("%H:%M:%S", time.gmtime()), text), flush=True)
+
+
+def others(node_id: int) -> list[int]:
+    return [other for other in BROKERS if other != node_id]
+
+
+def add_with_inner(cluster: Cluster, node_id: int, settings: list[str], link: Link | None = None) -> None:
+    """Starts a broker with a listener that the other brokers reach through the link; clients and controllers do not."""
     broker = cluster.add(node_id, settings)
-    broker.wrapper = list(wrapper)
     if link:
         link.target = broker.inner_port
     broker.settings += [
@@ -90,112 +50,329 @@ def add_with_inner(cluster: Cluster, node_id: int, settings: list[str], link: Li
     broker.start()
 
 
-def say(text: str) -> None:
-    print("  " + text, end="", flush=True)
-
-
 class Faults:
-    def __init__(self, cluster: Cluster, seed: int, links: dict[int, Link]) -> None:
-        self.cluster, self.links, self.routes = cluster, links, Routes(cluster)
-        self.random = random.Random(seed)
-        self.nodes = sorted([*cluster.brokers, *cluster.apache])
+    """The first injection of a fault takes its most dangerous form; the seed chooses the form of later ones."""
 
-    def node(self, node_id: int) -> object:
-        return self.cluster.brokers.get(node_id) or self.cluster.apache[node_id]
+    def __init__(self, bed: Testbed, seed: int) -> None:
+        self.bed, self.random = bed, random.Random(seed)
+        self.injected: collections.Counter[str] = collections.Counter()
+        self.flooded = 0  # records acknowledged to the floods
+        self.first = True
 
-    def wait_until_whole(self) -> None:
-        """Every replica is in sync."""
-        def whole() -> bool:
-            topics = self.routes.ask_any("Metadata", 9, {"topics": None})["topics"]
-            behind = ["%s-%d %s" % (topic["name"], part["partitionIndex"], part["isrNodes"]) for topic in topics
-                      for part in topic["partitions"] if len(part["isrNodes"]) < len(part["replicaNodes"]) or part["leaderId"] < 0]
-            assert not behind, "not in sync: %s" % ", ".join(behind[:5])
-            return True
-        eventually(whole, WHOLE_SECONDS, "a whole cluster")
+    def available(self) -> list[str]:
+        """Apache's broker has neither links nor disks that fail on command."""
+        return [name for name, needs in FAULTS.items() if not needs or self.bed.links]
 
-    def end(self, node_id: int) -> None:
-        """Nobody listens at its port then."""
-        self.node(node_id).kill()
-        if node_id in self.links:
-            self.links[node_id].refuse()
+    def inject(self, name: str) -> None:
+        self.first = not self.injected[name]
+        self.injected[name] += 1
+        getattr(self, name)()
+        self.bed.wait_until_in_sync()
+        self.bed.wait_for_progress(self.bed.workers, "after " + name)
 
-    def begin(self, node_id: int) -> None:
-        if node_id in self.links:
-            self.links[node_id].mend()
-        self.node(node_id).start()
+    # ---- helpers ----
 
-    # ---- faults ----
+    def choose(self, *forms: object) -> object:
+        return forms[0] if self.first else self.random.choice(forms)
 
+    def shuffled(self) -> list[int]:
+        return self.random.sample(BROKERS, len(BROKERS))
+
+    def victim(self) -> Daemon:
+        """One of our brokers, which is often made the leader of everything first."""
+        node_id = self.random.choice(sorted(self.bed.daemons))
+        if self.choose(True, False):
+            self.bed.make_leader(node_id)
+        return self.bed.daemons[node_id]
+
+    def writers(self) -> list[Writer]:
+        return [worker for worker in self.bed.workers if isinstance(worker, Writer)]
+
+    def serving(self, when: str) -> None:
+        """With two healthy brokers, records, offsets and transactions have to be accepted."""
+        self.bed.wait_for_progress([worker for worker in self.bed.workers if not isinstance(worker, NewTopics)], when)
+
+    def take_down(self, node_id: int, cleanly: bool) -> None:
+        say("%s broker %d" % ("stop" if cleanly else "kill -9", node_id))
+        (self.bed.stop if cleanly else self.bed.kill)(node_id)
+
+    def finish(self, workers: list) -> None:
+        for worker in workers:
+            worker.ending.set()
+        self.bed.wait(lambda: not any(worker.is_alive() for worker in workers), "%s to end" % workers[0].name)
+        for worker in workers:
+            if worker.fault:
+                raise Violation("%s: %s" % (worker.name, worker.fault))
+
+    @contextlib.contextmanager
+    def flood(self) -> Iterator[dict[int, Flood]]:
+        """Saturates the brokers with writes to a topic of its own, which is checked and deleted afterwards."""
+        bed, topic = self.bed, "flood%d" % self.injected.total()
+        bed.wait(lambda: bed.routes.create_topic(topic, Flood.PARTITIONS, 3) or True, "a new topic")
+        floods = {node_id: Flood(bed.cluster, topic, node_id) for node_id in BROKERS}
+        for flood in floods.values():
+            flood.start()
+        try:
+            yield floods
+        finally:
+            for flood in floods.values():
+                flood.ending.set()
+        self.finish(list(floods.values()))
+        self.flooded += sum(len(pairs) for flood in floods.values() for pairs in flood.acknowledged)
+        bed.wait_until_in_sync()
+        for found in bed.verdict(lambda: check_floods(bed.routes, list(floods.values()))):
+            raise Violation(found)
+        bed.wait(lambda: bed.routes.ask_any("DeleteTopics", 4, {"timeoutMs": 5000, "topicNames": [topic]})["responses"][0]["errorCode"] in (0, 3),
+                 "the deletion of " + topic)
+
+    # ---- leaders and topics ----
+
+    @fault()
+    def move_leaders(self) -> None:
+        """Preferred elections of all partitions, one after the other, each against a leader that is saturated."""
+        with self.flood() as floods:
+            leader = self.random.choice(BROKERS)
+            for _ in range(10):
+                leader = self.random.choice(others(leader))
+                self.bed.make_leader(leader)
+                self.bed.wait_for_progress([floods[leader]], "at the new leader", lambda: not self.bed.elect([leader, *others(leader)]))
+
+    @fault()
+    def new_topics(self) -> None:
+        """Transactions in topics that the coordinator's broker learns of last, because it has many logs to create."""
+        name = "new%d" % self.injected.total()
+        home = self.bed.wait(lambda: self.bed.routes.coordinator(name, TXN), "a transaction coordinator")
+        worker = NewTopics(self.bed.cluster, name, 0, lambda: [others(home)[:1]] + [[home]] * 100)
+        worker.start()
+        self.bed.wait_for_progress([worker], "of transactions in new topics")
+        self.finish([worker])
+
+    # ---- processes ----
+
+    @fault()
     def kill(self) -> None:
-        node_id, seconds = self.random.choice(self.nodes), self.random.uniform(0, 2 * SESSION_MS / 1000)
-        say("kill -9 broker %d, start it %.1f s later" % (node_id, seconds))
-        self.end(node_id)
-        time.sleep(seconds)
-        self.begin(node_id)
+        node_id = self.random.choice(BROKERS)
+        self.take_down(node_id, False)
+        if self.choose(True, False):
+            self.serving("without broker %d" % node_id)
+        self.bed.start(node_id)
 
+    @fault()
     def kill_several(self) -> None:
-        """Nobody can write until they are back; who was in sync last has to lead then."""
-        victims = self.random.sample(self.nodes, self.random.randint(2, len(self.nodes)))
-        pauses = [self.random.uniform(0, SESSION_MS / 1000) for _ in victims]
-        say("kill -9 brokers %s, start them %s s apart" % (victims, ["%.1f" % pause for pause in pauses]))
+        victims = self.shuffled()[:self.choose(3, 2)]
         for node_id in victims:
-            self.end(node_id)
-        self.random.shuffle(victims)
-        for node_id, seconds in zip(victims, pauses):
-            time.sleep(seconds)
-            self.begin(node_id)
+            self.take_down(node_id, False)
+        for node_id in self.random.sample(victims, len(victims)):
+            time.sleep(self.random.uniform(0, 1))
+            self.bed.start(node_id)
 
+    @fault()
     def pause(self) -> None:
-        """It comes back and believes that it still leads."""
-        node_id, seconds = self.random.choice(self.nodes), SESSION_MS / 1000 * self.random.uniform(0.5, 2)
-        say("stop broker %d for %.1f s" % (node_id, seconds))
-        process = self.node(node_id).process
-        process.send_signal(signal.SIGSTOP)
+        """The broker comes back and believes that it is still the leader."""
+        node_id, seconds = self.random.choice(BROKERS), SESSION_SECONDS * self.choose(1.7, 1, 0.5)
+        say("SIGSTOP broker %d for %.1f s" % (node_id, seconds))
+        self.bed.node(node_id).process.send_signal(signal.SIGSTOP)
         time.sleep(seconds)
-        process.send_signal(signal.SIGCONT)
+        self.bed.node(node_id).process.send_signal(signal.SIGCONT)
 
+    @fault()
     def restart(self) -> None:
-        node_id = self.random.choice(self.nodes)
-        say("restart broker %d in good order" % node_id)
-        self.node(node_id).stop()
-        self.node(node_id).start()
+        """A rolling restart under saturating load."""
+        with self.flood():
+            for node_id in self.shuffled():
+                self.take_down(node_id, True)
+                self.bed.start(node_id)
+                self.bed.wait_until_in_sync()
 
-    def cut(self) -> None:
-        """Others cannot reach it, while it reaches them and the controllers."""
-        node_id, seconds = self.random.choice(sorted(self.links)), self.random.uniform(1, 8)
-        say("cut broker %d off from the others for %.1f s" % (node_id, seconds))
-        self.links[node_id].cut()
-        time.sleep(seconds)
-        self.links[node_id].mend()
-
-    def reject(self) -> None:
-        """Others take it for dead, while it serves clients and tells the controllers that it lives."""
-        node_id, seconds = self.random.choice(sorted(self.links)), self.random.uniform(0, 8)
-        say("refuse connections from other brokers to broker %d for %.1f s" % (node_id, seconds))
-        self.links[node_id].refuse()
-        time.sleep(seconds)
-        self.links[node_id].mend()
-
+    @fault()
     def kill_controller(self) -> None:
-        index, seconds = self.random.randrange(len(self.cluster.controllers)), self.random.uniform(0, 3)
-        say("kill -9 controller %d, start it %.1f s later" % (index + 1, seconds))
-        self.cluster.controllers[index].kill()
-        time.sleep(seconds)
-        self.cluster.controllers[index].start()
-        eventually(lambda: kafka_answers(self.cluster.ports[index]), WHOLE_SECONDS, "the controller")
+        """The active controller, if it can be found."""
+        index = self.random.randrange(len(self.bed.cluster.controllers))
+        with contextlib.suppress(Exception):
+            index = range(3001, 3001 + len(self.bed.cluster.controllers)).index(self.bed.routes.ask_any("DescribeQuorum", 0, {"topics": [
+                {"topicName": "__cluster_metadata", "partitions": [{"partitionIndex": 0}]}]})["topics"][0]["partitions"][0]["leaderId"])
+        say("kill -9 controller %d" % (index + 1))
+        self.bed.restart_controller(index, self.random.uniform(0, 3))
 
+    @fault()
     def pause_controllers(self) -> None:
-        """Nobody decides anything: serving goes on."""
-        seconds = self.random.uniform(1, 10)
-        say("stop all controllers for %.1f s" % seconds)
-        for number in (signal.SIGSTOP, signal.SIGCONT):
-            for node in self.cluster.controllers:
-                node.signal(number)
-            if number == signal.SIGSTOP:
-                time.sleep(seconds)
+        seconds = self.random.uniform(1, 2 * SESSION_SECONDS)
+        say("SIGSTOP all controllers for %.1f s" % seconds)
+        for node in self.bed.cluster.controllers:
+            node.signal(signal.SIGSTOP)
+        time.sleep(seconds)
+        for node in self.bed.cluster.controllers:
+            node.signal(signal.SIGCONT)
 
-    def one(self, names: list[str]) -> None:
-        """One of these, or of all."""
-        everything = ["kill", "kill", "kill_several", "pause", "restart", "kill_controller", "pause_controllers"]
-        everything += ["cut", "reject"] if self.links else []
-        getattr(self, self.random.choice(names or everything))()
+    def upgrade(self) -> None:
+        """A rolling upgrade from the daemon that the brokers were started with. The second broker is killed instead of stopped."""
+        for count, node_id in enumerate(self.shuffled()):
+            self.take_down(node_id, count != 1)
+            self.serving("without broker %d" % node_id)
+            self.bed.daemons[node_id].program = Daemon.program
+            self.bed.start(node_id)
+            self.bed.wait_until_in_sync()
+            self.bed.make_leader(node_id)
+            self.bed.wait_for_progress(self.bed.workers, "with the upgraded broker %d as the leader" % node_id)
+
+    # ---- links ----
+
+    def break_links(self, how: str, outgoing: bool, incoming: bool) -> None:
+        """Cuts off a broker that leads nothing and still reaches the controllers: the other two have to go on.
+
+        If a busy machine makes the leader miss its heartbeats just then, the controllers may elect the broker that is cut off.
+        The protocol allows that, so it counts as a violation only when it happens three times in a row."""
+        bed, (leader, victim, _) = self.bed, self.shuffled()
+        links = [link for (source, target), link in bed.links.items() if outgoing and source == victim or incoming and target == victim]
+
+        def usurped() -> bool:
+            return any(part["leaderId"] == victim for (topic, _), part in bed.partitions().items() if topic == "plain")
+
+        for _ in range(3):
+            bed.make_leader(leader)
+            say("%s connections %s broker %d" % (how, "from and to" if outgoing and incoming else "from" if outgoing else "to", victim))
+            for link in links:
+                getattr(link, how)()
+            time.sleep(1)
+            bed.wait_for_progress(self.writers(), "while broker %d is cut off" % victim, usurped)
+            excused = bed.wait(lambda: [usurped()], "metadata")[0]
+            for link in links:
+                link.mend()
+            if not excused:
+                return
+            bed.wait_until_in_sync()
+        raise Violation("broker %d was cut off three times, and each time it took the leadership from a healthy broker" % victim)
+
+    @fault("links")
+    def refuse_both_ways(self) -> None:
+        self.break_links("refuse", True, True)
+
+    @fault("links")
+    def drop_both_ways(self) -> None:
+        self.break_links("drop", True, True)
+
+    @fault("links")
+    def refuse_one_way(self) -> None:
+        outgoing = self.choose(True, False)
+        self.break_links(self.choose("refuse", "cut"), outgoing, not outgoing)
+
+    @fault("links")
+    def drop_one_way(self) -> None:
+        outgoing = self.choose(True, False)
+        self.break_links("drop", outgoing, not outgoing)
+
+    @fault("links")
+    def random_links(self) -> None:
+        """Any links fail, those to a leader too, so no progress is promised meanwhile."""
+        broken = {pair: self.random.choice(["refuse", "drop", "cut"]) for pair in self.random.sample(sorted(self.bed.links), self.choose(4, 2, 6))}
+        say(", ".join("%s %d to %d" % (how, *pair) for pair, how in broken.items()))
+        for pair, how in broken.items():
+            getattr(self.bed.links[pair], how)()
+        time.sleep(self.random.uniform(2, 6))
+        for pair in broken:
+            self.bed.links[pair].mend()
+
+    # ---- disks that change while the broker is down ----
+
+    def come_back(self, victim: Daemon, cleanly: bool, outage: bool, change: Callable[[], None]) -> None:
+        """In an outage the other brokers are down too. At worst the victim is the last to stop and the first to start."""
+        node_id = victim.node_id
+        stops = self.choose([*others(node_id), node_id], self.shuffled()) if outage else [node_id]
+        starts = self.choose([node_id, *others(node_id)], self.shuffled()) if outage else [node_id]
+        for stopped in stops:
+            self.take_down(stopped, cleanly or stopped != node_id)
+        change()
+        say("start brokers %s" % starts)
+        for started in starts:
+            self.bed.start(started)
+
+    def replace_disks(self, outage: bool) -> None:
+        victim = self.victim()
+        replaced = self.choose(victim.disks, victim.disks[:1], victim.disks[-1:]) if outage else self.choose(victim.disks[-1:], victim.disks)
+        say("broker %d gets %d empty disks" % (victim.node_id, len(replaced)))
+        self.come_back(victim, self.choose(True, False), outage, lambda: disks.wipe(replaced))
+
+    def restore_backup(self, outage: bool) -> None:
+        victim = self.victim()
+        self.come_back(victim, True, False, lambda: disks.back_up(victim.disks))
+        self.bed.wait_until_in_sync()
+        self.serving("after the backup")
+        self.come_back(victim, self.choose(False, True), outage, lambda: disks.restore(victim.disks))
+
+    def lose_tails(self, cleanly: bool, outage: bool) -> None:
+        victim, zeros = self.victim(), self.choose(True, False)
+        say("the segments of broker %d %s" % (victim.node_id, "end in zeros" if zeros else "are cut short"))
+        self.come_back(victim, cleanly, outage, lambda: disks.lose_tails(victim.disks, zeros))
+
+    @fault()
+    def empty_disk(self) -> None:
+        self.replace_disks(False)
+
+    @fault()
+    def old_disk(self) -> None:
+        self.restore_backup(False)
+
+    @fault()
+    def damaged_disk(self) -> None:
+        self.lose_tails(self.choose(True, False), False)
+
+    @fault()
+    def outage_empty_disk(self) -> None:
+        self.replace_disks(True)
+
+    @fault()
+    def outage_old_disk(self) -> None:
+        self.restore_backup(True)
+
+    @fault()
+    def outage_damaged_after_stop(self) -> None:
+        self.lose_tails(True, True)
+
+    @fault()
+    def outage_damaged_after_kill(self) -> None:
+        self.lose_tails(False, True)
+
+    @fault()
+    def outage_removed_partitions(self) -> None:
+        victim = self.victim()
+        self.come_back(victim, self.choose(True, False), True, lambda: disks.remove_partitions(victim.disks, "plain"))
+
+    @fault()
+    def outage_unreadable_partitions(self) -> None:
+        """The other two have to serve what the victim cannot open. Then the operator removes those folders."""
+        victim = self.victim()
+        self.come_back(victim, True, True, lambda: disks.garble_topic_ids(victim.disks, "plain"))
+        self.serving("while broker %d cannot open its partitions" % victim.node_id)
+        self.come_back(victim, True, False, lambda: disks.remove_partitions(victim.disks, "plain"))
+
+    # ---- disks that fail while the broker runs; it may exit then, as Kafka's does ----
+
+    @fault()
+    def full_disk(self) -> None:
+        victim = self.victim()
+        say("the disks of broker %d are full" % victim.node_id)
+        victim.expected = False
+        victim.fail("pwritev", victim.dir + "/", "ENOSPC")
+        self.serving("while the disks of broker %d are full" % victim.node_id)
+        self.take_down(victim.node_id, False)
+        say("start it with full disks")
+        victim.launch()
+        self.bed.wait(lambda: victim.has_logged("daemon.ready") or not victim.is_alive(), "broker %d to start or exit" % victim.node_id)
+        self.serving("after broker %d has started with full disks" % victim.node_id)
+        victim.work()
+        self.take_down(victim.node_id, False)
+        self.bed.start(victim.node_id)
+
+    @fault()
+    def failed_disk(self) -> None:
+        """Every operation on one disk fails with EIO, and the disk is replaced."""
+        victim = self.victim()
+        disk = self.choose(victim.disks[-1], victim.disks[0])
+        say("%s fails" % disk)
+        victim.expected = False
+        victim.fail("*", disk + "/", "EIO")
+        self.serving("while a disk of broker %d has failed" % victim.node_id)
+        self.take_down(victim.node_id, False)
+        victim.work()
+        disks.wipe([disk])
+        self.bed.start(victim.node_id)

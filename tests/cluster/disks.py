@@ -1,0 +1,70 @@
+"""What happens to the log directories of a broker while it is down."""
+import glob
+import os
+import shutil
+import struct
+
+HEADER_BYTES = 61
+
+
+def partition_folders(disks: list[str], pattern: str = "*") -> list[str]:
+    folders = [folder for disk in disks for folder in sorted(glob.glob(os.path.join(disk, pattern + "-[0-9]")))]
+    return [folder for folder in folders if "__cluster_metadata" not in folder]
+
+
+def batch_positions(segment: str) -> list[int]:
+    """Where each batch starts, and where the last one ends. A killed broker may leave zeros behind that."""
+    with open(segment, "rb") as f:
+        data = f.read()
+    positions = [0]
+    while positions[-1] + HEADER_BYTES <= len(data):
+        end = positions[-1] + 12 + struct.unpack_from(">i", data, positions[-1] + 8)[0]
+        if not positions[-1] + HEADER_BYTES <= end <= len(data):
+            break
+        positions.append(end)
+    return positions
+
+
+def overwrite(path: str, position: int, data: bytes) -> None:
+    with open(path, "r+b") as f:
+        f.seek(position)
+        f.write(data)
+
+
+def wipe(disks: list[str]) -> None:
+    for disk in disks:
+        shutil.rmtree(disk)
+        os.mkdir(disk)
+
+
+def back_up(disks: list[str]) -> None:
+    for disk in disks:
+        shutil.copytree(disk, disk + ".backup")
+
+
+def restore(disks: list[str]) -> None:
+    for disk in disks:
+        shutil.rmtree(disk)
+        os.rename(disk + ".backup", disk)
+
+
+def lose_tails(disks: list[str], zeros: bool) -> None:
+    """The second half of every active segment reads as zeros, or is cut off exactly between two batches."""
+    for folder in partition_folders(disks):
+        for segment in sorted(glob.glob(os.path.join(folder, "*.log")))[-1:]:
+            positions = batch_positions(segment)
+            middle = positions[(len(positions) - 1) // 2]
+            if zeros:
+                overwrite(segment, middle, bytes(positions[-1] - middle))
+            else:
+                os.truncate(segment, middle)
+
+
+def remove_partitions(disks: list[str], topic: str) -> None:
+    for folder in partition_folders(disks, topic):
+        shutil.rmtree(folder)
+
+
+def garble_topic_ids(disks: list[str], topic: str) -> None:
+    for folder in partition_folders(disks, topic):
+        overwrite(os.path.join(folder, "partition.metadata"), 0, b"\xff" * 20)
