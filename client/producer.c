@@ -268,7 +268,8 @@ static pst_err_t check_record(const struct pst_producer *producer, const struct 
 
     if (record->topic == NULL || record->topic[0] == '\0')
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "the record has no topic");
-    if (record->partition < PST_PARTITION_ANY || record->timestamp_ms < PST_TIMESTAMP_NOW)
+    if (record->partition < PST_PARTITION_ANY ||
+        (record->timestamp_ms < PST_TIMESTAMP_NOW && record->timestamp_ms != PST_TIMESTAMP_EPOCH))
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "partition or timestamp is negative");
     if (record->header_count > RECORD_HEADERS_MAX || (record->headers == NULL && record->header_count > 0))
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "headers are missing or too many");
@@ -370,9 +371,10 @@ static pst_err_t append_record(struct pst_producer *producer, struct lane *lane,
                                const struct pst_record *record, size_t bytes, void *tag,
                                struct batch_waiter *waiter, struct pst_error *error)
 {
-    int64_t timestamp_ms = record->timestamp_ms == PST_TIMESTAMP_NOW
-                               ? clock_wall_ms(producer->client->reactor.clock)
-                               : record->timestamp_ms;
+    /* A zero-initialised record must not be dated 1970: retention would delete it at once. */
+    int64_t timestamp_ms = record->timestamp_ms == PST_TIMESTAMP_EPOCH ? 0
+                           : record->timestamp_ms <= 0 ? clock_wall_ms(producer->client->reactor.clock)
+                                                       : record->timestamp_ms;
     struct batch *batch = open_batch_of(lane);
     enum pst_status status =
         batch == NULL ? PST_FULL : add_batch_record(producer, batch, record, timestamp_ms, tag);

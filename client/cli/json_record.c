@@ -69,6 +69,16 @@ static bool read_topic(struct json_reader *reader, const char **ret)
     return true;
 }
 
+/* A "ts" of 0 was written on purpose, so a copied record keeps it. */
+static bool read_timestamp(struct json_reader *reader, int64_t *ret_ms)
+{
+    if (!json_number(reader, ret_ms))
+        return false;
+    if (*ret_ms == 0)
+        *ret_ms = PST_TIMESTAMP_EPOCH;
+    return true;
+}
+
 static bool read_partition(struct json_reader *reader, int32_t *ret)
 {
     int64_t partition;
@@ -98,7 +108,7 @@ static bool read_member(struct json_record *it, struct json_reader *reader, stru
     if (str_equal_text(name, "partition"))
         return read_partition(reader, &record->partition);
     if (str_equal_text(name, "ts"))
-        return json_number(reader, &record->timestamp_ms);
+        return read_timestamp(reader, &record->timestamp_ms);
     if (str_equal_text(name, "offset") || str_equal_text(name, "tstype") || str_equal_text(name, "broker"))
         return json_skip(reader); /* the broker's to say */
     if (reader->problem == NULL)  /* a slip in "payload" would delete what the key had */

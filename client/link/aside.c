@@ -1,10 +1,11 @@
 #include "client/link/aside.h"
 
+#include "common/thread.h"
+
 #include "common/list.h"
 
 #include <openssl/crypto.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 
@@ -111,14 +112,9 @@ static void *run_aside(void *arg)
 /* A detached thread that handles none of the application's signals. */
 static bool start_aside_thread(struct aside *aside)
 {
-    sigset_t all, before;
     pthread_t thread;
-    bool started;
+    bool started = thread_start_without_signals(&thread, run_aside, aside);
 
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    started = pthread_create(&thread, NULL, run_aside, aside) == 0;
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (started)
         pthread_detach(thread);
     return started;

@@ -1,5 +1,7 @@
 #include "client/link/reactor.h"
 
+#include "common/thread.h"
+
 #include "common/bug.h"
 #include "common/list.h"
 
@@ -85,7 +87,7 @@ enum pst_status reactor_start(struct reactor *reactor)
         return PST_IO;
     if (epoll_ctl(reactor->epoll_fd, EPOLL_CTL_ADD, mailbox_fd(reactor->box), &event) != 0)
         return PST_IO;
-    if (pthread_create(&reactor->thread, NULL, reactor_main, reactor) != 0)
+    if (!thread_start_without_signals(&reactor->thread, reactor_main, reactor))
         return PST_IO;
     reactor->running = true;
     return PST_OK;

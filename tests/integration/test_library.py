@@ -1,6 +1,6 @@
 """libpenstock as a user meets it: the README's example in C against a daemon, the header in C++, what the shared library
 exports and needs."""
-import gzip, os, re, shutil, subprocess, sys
+import gzip, os, re, shutil, subprocess, sys, time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from penstock import BUILD, TMP, Broker
@@ -75,6 +75,20 @@ def the_examples_run():
         broker.kill()
 
 
+def a_zeroed_timestamp_means_now_and_the_thread_blocks_signals():
+    broker = Broker("zeroed").start()
+    try:
+        program = compile(os.environ.get("CC", "cc"), os.path.join(ROOT, "tests/clients/zeroed_record.c"),
+                          os.path.join(TMP, "zeroed_record"), "-pthread")
+        out = subprocess.run([program, "127.0.0.1:%d" % broker.port], check=True, capture_output=True, text=True,
+                             timeout=120).stdout
+        now_ms, blocked, epoch_ms, _ = map(int, out.split())
+        assert abs(now_ms / 1000 - time.time()) < 3600 and epoch_ms == 0 and blocked == 1, out
+        broker.stop()
+    finally:
+        broker.kill()
+
+
 def the_header_serves_cplusplus():
     compiler = os.environ.get("CXX", "c++")
     if shutil.which(compiler.split()[0]) is None:
@@ -92,6 +106,6 @@ if SANITIZED:
 for test in [the_shared_library_exports_the_header_and_nothing_else, the_static_library_clashes_with_nobodys_names,
              the_shared_library_has_its_soname_and_needs_only_what_it_uses,
              programs_linked_with_the_first_release_go_on_working, the_examples_run,
-             the_header_serves_cplusplus]:
+             a_zeroed_timestamp_means_now_and_the_thread_blocks_signals, the_header_serves_cplusplus]:
     test()
     print("ok", test.__name__)

@@ -7,7 +7,7 @@
  * Threads.  Functions of a client and of a producer may be called from any thread at the same time.  A
  * consumer is used by one thread at a time.  A config belongs to its caller.  Delivery callbacks run on the
  * client's background thread: they may call pst_produce, which then never waits, and must not call anything
- * else that waits or frees.
+ * else that waits or frees.  The library's threads block all signals.
  *
  * Processes.  A client works in the process that made it.  In a child forked later (daemon() forks, too) its
  * threads do not exist: calls fail with PST_ERR_CLOSED, frees do nothing, and a new client can be made.
@@ -140,8 +140,9 @@ PST_PUBLIC pst_err_t pst_client_trouble(struct pst_client *client, struct pst_er
 
 /* ---- producer ---- */
 
-#define PST_PARTITION_ANY (-1) /* the partitioner chooses */
-#define PST_TIMESTAMP_NOW (-1) /* the time of the call */
+#define PST_PARTITION_ANY   (-1)      /* the partitioner chooses */
+#define PST_TIMESTAMP_NOW   (-1)      /* the time of the call; 0 means the same */
+#define PST_TIMESTAMP_EPOCH INT64_MIN /* the timestamp 0 itself: 1970-01-01 00:00 UTC */
 
 struct pst_header {
     const char *key; /* need not end in NUL */
@@ -154,7 +155,7 @@ struct pst_header {
 struct pst_record {
     const char *topic;
     int32_t partition;    /* or PST_PARTITION_ANY */
-    int64_t timestamp_ms; /* or PST_TIMESTAMP_NOW */
+    int64_t timestamp_ms; /* or PST_TIMESTAMP_NOW, 0, PST_TIMESTAMP_EPOCH */
     const void *key;      /* NULL: null */
     size_t key_bytes;
     const void *value; /* NULL: null */
