@@ -136,6 +136,8 @@ enum pst_status jks_next(struct jks *jks, struct jks_item *ret)
     struct str alias, time;
     uint32_t tag;
 
+    ret->is_issuer = jks->chain > 0 && !jks->after_key;
+    jks->after_key = false;
     if (jks->chain > 0) {
         jks->chain--;
         return take_certificate_item(jks, ret) ? PST_OK : PST_CORRUPT;
@@ -147,7 +149,7 @@ enum pst_status jks_next(struct jks *jks, struct jks_item *ret)
         return PST_CORRUPT;
     if (tag == ENTRY_CERTIFICATE)
         return take_certificate_item(jks, ret) ? PST_OK : PST_CORRUPT;
-    ret->is_key = true;
+    ret->is_key = jks->after_key = true;
     return tag == ENTRY_KEY && take_long_bytes(jks, &ret->bytes) && take_number(jks, &jks->chain)
                ? PST_OK
                : PST_CORRUPT;

@@ -19,10 +19,12 @@ struct jks {
     uint32_t version;
     uint32_t entries; /* not begun yet */
     uint32_t chain;   /* certificates left of the entry */
+    bool after_key;   /* the last item was a key */
 };
 
 struct jks_item {
     bool is_key;      /* protected: jks_open_key */
+    bool is_issuer;   /* a certificate in a key's chain, other than the key's own */
     struct str bytes; /* DER */
 };
 

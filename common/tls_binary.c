@@ -67,6 +67,42 @@ static EVP_PKEY *copy_key(const EVP_PKEY *from)
     return copy;
 }
 
+/* Of a key entry in a trust store, Java trusts only the key's own certificate.  The CA that signed it may be
+ * a public one, which signs for everyone.  A CA that was also imported as trusted is in the store a second
+ * time, and that copy stays. */
+static void drop_issuers(struct stack_st_X509 *certificates, X509 *own)
+{
+    X509 *issuer = tls_take_issuer(certificates, own);
+
+    while (issuer != NULL) {
+        X509 *next = tls_take_issuer(certificates, issuer);
+
+        X509_free(issuer);
+        issuer = next;
+    }
+}
+
+/* `own` belongs to the first key; the certificates of further keys are among `others`, with a key id. */
+static enum pst_status drop_chains(X509 *own, struct stack_st_X509 *others)
+{
+    struct stack_st_X509 *of_keys = sk_X509_new_reserve(NULL, sk_X509_num(others) + 1);
+
+    if (of_keys == NULL)
+        return PST_NOMEM;
+    if (own != NULL && X509_up_ref(own) == 1)
+        sk_X509_push(of_keys, own);
+    for (int i = 0; i < sk_X509_num(others); i++) {
+        X509 *certificate = sk_X509_value(others, i);
+
+        if (X509_keyid_get0(certificate, NULL) != NULL && X509_up_ref(certificate) == 1)
+            sk_X509_push(of_keys, certificate);
+    }
+    for (int i = 0; i < sk_X509_num(of_keys); i++)
+        drop_issuers(others, sk_X509_value(of_keys, i));
+    sk_X509_pop_free(of_keys, X509_free);
+    return PST_OK;
+}
+
 static enum pst_status take_pkcs12(PKCS12 *store, const char *store_password, bool with_key,
                                    struct tls_items *ret, struct buf *reason)
 {
@@ -81,7 +117,9 @@ static enum pst_status take_pkcs12(PKCS12 *store, const char *store_password, bo
         buf_printf(reason, "cannot be read: %s", tls_openssl_reason());
         return PST_INVALID;
     }
-    if (with_key && key != NULL) {
+    if (!with_key) {
+        status = drop_chains(own, others);
+    } else if (key != NULL) {
         ret->key = copy_key(key);
         status = ret->key == NULL ? PST_NOMEM : PST_OK;
     }
@@ -151,6 +189,8 @@ static enum pst_status read_jks(struct str content, const char *store_password, 
     while (status == PST_OK && (status = jks_next(&jks, &item)) == PST_OK) {
         const unsigned char *at = (const unsigned char *)item.bytes.at;
 
+        if (item.is_issuer && password == NULL)
+            continue; /* see drop_issuers */
         if (!item.is_key)
             status = tls_items_add(ret, d2i_X509(NULL, &at, (long)item.bytes.length), reason);
         else if (password != NULL && ret->key == NULL)

@@ -156,7 +156,7 @@ static X509 *take_matching(struct stack_st_X509 *from, const EVP_PKEY *key)
     return NULL;
 }
 
-static X509 *take_issuer(struct stack_st_X509 *from, X509 *of)
+X509 *tls_take_issuer(struct stack_st_X509 *from, X509 *of)
 {
     if (X509_self_signed(of, 0) == 1)
         return NULL;
@@ -182,7 +182,7 @@ static enum pst_status arrange(struct tls_items *items, struct buf *reason)
             status = PST_NOMEM;
             break;
         }
-        next = take_issuer(items->certificates, next);
+        next = tls_take_issuer(items->certificates, next);
     }
     if (status != PST_OK) {
         X509_free(next);

@@ -32,7 +32,7 @@ struct tls_items {
 bool tls_store_is_set(const struct tls_store *store);
 MUST_CHECK enum pst_status tls_keys_read(const struct tls_store *store, struct tls_items *ret,
                                          struct buf *reason);
-/* Every certificate in it. */
+/* Every certificate in it, except the issuers in the chain of a JKS or PKCS12 key entry. */
 MUST_CHECK enum pst_status tls_trust_read(const struct tls_store *store, struct tls_items *ret,
                                           struct buf *reason);
 void tls_items_free(struct tls_items *items);

@@ -16,5 +16,8 @@ MUST_CHECK enum pst_status tls_binary_read(struct str content, const char *store
 
 /* Takes over the certificate.  NULL: OpenSSL could not read it, and says why. */
 MUST_CHECK enum pst_status tls_items_add(struct tls_items *items, X509 *certificate, struct buf *reason);
+/* Removes the certificate that signed `of` from the list; the caller owns it.  NULL: the list has none, or
+ * `of` is self-signed. */
+X509 *tls_take_issuer(struct stack_st_X509 *from, X509 *of);
 
 #endif

@@ -129,9 +129,12 @@ static void trust_stores_of_every_kind_are_read(void **state)
          2}, /* the password is for the hash alone */
         {.store = {"JKS", VECTORS "trust.p12", STORE_SECRET}, "CN=EC CA,O=Example", 2},
         {.store = {"PKCS12", VECTORS "trust-openssl.p12", STORE_SECRET}, "CN=EC CA,O=Example", 1},
+        /* the CA in a key's chain is not trusted; only ec-key.jks also has it as a trusted entry */
+        {.store = {"JKS", VECTORS "ec-key.jks", STORE_SECRET}, "CN=EC CA,O=Example", 2},
+        {.store = {"PKCS12", VECTORS "ec-key.p12", STORE_SECRET}, "CN=EC broker,O=Example", 1},
         {.store = {"PEM", VECTORS "rsa-ca.pem"}, "CN=RSA CA,O=Example", 1},
         {.store = {"PEM", VECTORS "ec-key.pem"}, "CN=EC broker,O=Example", 2}, /* the key is passed over */
-        {.store = {"JKS", VECTORS "rsa-key.jks", STORE_SECRET}, "CN=RSA CA,O=Example", 3},
+        {.store = {"JKS", VECTORS "rsa-key.jks", STORE_SECRET}, "CN=RSA CA,O=Example", 2},
         {.store = {"JKS", VECTORS "trust.jks", .password = "other"},
          .complaint = "is not opened by the password"},
         {.store = {"PEM", VECTORS "ec-sec1.pem"},
