@@ -117,15 +117,41 @@ static bool has_other_store(const struct broker_options *a, const struct broker_
     return false;
 }
 
+/* The key of a TLS setting that a config provider supplies and that error messages quote; NULL: there is
+ * none. */
+static const char *find_provided_tls_setting(const struct broker_options *options)
+{
+    for (unsigned i = 0; i < options->written_count; i++) {
+        const char *key = options->written[i].key;
+        const struct option_row *row = options_find_base(key);
+
+        if (row != NULL && (row->flags & SECRET) == 0 && strncmp(row->key, "ssl.", strlen("ssl.")) == 0)
+            return key;
+    }
+    return NULL;
+}
+
 /* Stores that do not change are not read: one that is broken must not keep other settings from being altered.
  */
 static enum pst_status check_stores(const struct broker_config_context *context,
                                     const struct broker_options *next, struct buf *reason)
 {
+    const char *provided = find_provided_tls_setting(next);
+    size_t start = reason->length;
+    enum pst_status status;
+
     if (context->certificates == NULL ||
         (!has_other_store(next, context->options) && !has_other_store(context->options, next)))
         return PST_OK;
-    return certificates_check(context->certificates, next, reason);
+    status = certificates_check(context->certificates, next, reason);
+    if (status != PST_OK && provided != NULL) {
+        reason->length = start;
+        buf_printf(reason,
+                   "the key store or trust store cannot be used. The cause is withheld, because %s comes "
+                   "from a config provider; penstockd --check-config with the same settings names it",
+                   provided);
+    }
+    return status;
 }
 
 /* The options that would be in force. */

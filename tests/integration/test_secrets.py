@@ -59,6 +59,26 @@ def clients_and_the_log_see_none():
         broker.kill()
 
 
+def a_refused_setting_does_not_quote_what_a_provider_resolved():
+    folder = os.path.join(TMP, "certificates")
+    subprocess.run([os.path.join(BUILD, "penstock"), "certs", "-q", folder], check=True)
+    broker = Broker("provided", ["listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", "config.providers=env",
+                                 "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider",
+                                 "ssl.keystore.location=%s/broker.pem" % folder], {"PENSTOCK_OUTSIDE": "hush-outside"}).start()
+    try:
+        client = Client(broker.port_of("PLAINTEXT"))
+        for store in ("keystore", "truststore"):
+            setting = {"name": "listener.name.ssl.ssl.%s.location" % store, "value": "${env:PENSTOCK_OUTSIDE}"}
+            result = ask(client, "IncrementalAlterConfigs", 1, {"validateOnly": True, "resources": [
+                {"resourceType": 4, "resourceName": "1", "configs": [setting]}]})["responses"][0]
+            assert "hush" not in str(result), result
+            assert result["errorCode"] != 0 and setting["name"] in result["errorMessage"], result
+        broker.stop()
+        assert "hush" not in broker.text(), broker.text()
+    finally:
+        broker.kill()
+
+
 def checked(*arguments):
     return subprocess.run([DAEMON, "--check-config", *arguments], capture_output=True, text=True, timeout=60)
 
@@ -84,4 +104,5 @@ def a_secret_on_the_command_line_is_warned_of():
         assert checked("--set", setting).stderr == "", setting
 
 
-run(clients_and_the_log_see_none, a_reference_that_leads_nowhere_stops_the_start, a_secret_on_the_command_line_is_warned_of)
+run(clients_and_the_log_see_none, a_refused_setting_does_not_quote_what_a_provider_resolved,
+    a_reference_that_leads_nowhere_stops_the_start, a_secret_on_the_command_line_is_warned_of)
