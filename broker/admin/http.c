@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #define HEADERS_BYTES_MAX 8192
+#define INPUT_BYTES_MAX   (HTTP_BODY_BYTES_MAX + 65536) /* unparsed, of one connection */
 #define BACKLOG           128
 #define REASON_BYTES_MAX  1024
 #define ANSWER_BYTES_MAX  (256u << 20) /* metrics of a million partitions */
@@ -45,6 +46,9 @@ static void on_client_left(struct evhttp_connection *connection, void *arg)
     struct http_exchange *exchange = arg;
 
     (void)connection;
+    /* libevent detaches a request that has no complete response yet, and leaves it to us */
+    if (evhttp_request_get_connection(exchange->request) == NULL)
+        evhttp_request_free(exchange->request);
     exchange->request = NULL;
     pthread_mutex_lock(&exchange->server->lock);
     exchange->gone = true;
@@ -365,6 +369,18 @@ static struct bufferevent *new_socket(struct http_server *server)
                                                             BUFFEREVENT_SSL_ACCEPTING, BEV_OPT_CLOSE_ON_FREE);
 }
 
+/* libevent limits headers and bodies, but not its input buffer, which grows while a client sends requests and
+ * reads no responses.  After the shutdown libevent sees the connection end and frees it. */
+static void limit_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *connection)
+{
+    const struct linger reset = {.l_onoff = 1}; /* a client that is blocked in send notices only a reset */
+
+    if (info->n_added == 0 || evbuffer_get_length(input) <= INPUT_BYTES_MAX)
+        return;
+    setsockopt(bufferevent_getfd(connection), SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
+    shutdown(bufferevent_getfd(connection), SHUT_RDWR);
+}
+
 static struct bufferevent *open_http_connection(struct event_base *base, void *arg)
 {
     const struct timeval interval = {.tv_usec = 100000};
@@ -372,6 +388,8 @@ static struct bufferevent *open_http_connection(struct event_base *base, void *a
     struct bufferevent *connection = new_socket(server);
 
     (void)base;
+    if (connection != NULL)
+        evbuffer_add_cb(bufferevent_get_input(connection), limit_input, connection);
     if (connection == NULL || server->connection_count == HTTP_CONNECTIONS_MAX)
         return connection;
     bufferevent_incref(connection);

@@ -148,6 +148,21 @@ def who_never_reads_takes_a_bounded_amount_of_memory():
     broker.stop()
 
 
+def input_that_cannot_be_parsed_yet_is_bounded():
+    broker, port = start("flooded")
+    pipelined = b"GET /console/uplot.js HTTP/1.1\r\nHost: localhost\r\n\r\n"
+    chunked = b"POST /api/v1/topics HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n"
+    for first, repeated in ((b"", pipelined * 20000), (chunked, b"0" * 1000000)):
+        with socket.create_connection(("127.0.0.1", port), 120) as one:
+            try:
+                one.sendall(first + repeated * 60)
+            except ConnectionError:
+                continue
+        raise AssertionError("the daemon took 60 MB from a client that reads nothing")
+    assert get(port, "/health")[0] == 200
+    broker.stop()
+
+
 def an_encrypted_server_has_its_own_certificate():
     folder = os.path.join(TMP, "certificates")
     subprocess.run([os.path.join(BUILD, "penstock"), "certs", "-q", folder], check=True)
@@ -180,5 +195,5 @@ def a_wrong_address_is_refused():
 run(numbers_follow_what_happens, health_and_what_is_not_there, a_foreign_page_reads_nothing,
     what_users_do_goes_the_way_of_clients,
     large_answers_are_packed_for_those_who_want_it, too_many_connections_wait_until_others_end,
-    who_never_reads_takes_a_bounded_amount_of_memory,
+    who_never_reads_takes_a_bounded_amount_of_memory, input_that_cannot_be_parsed_yet_is_bounded,
     an_encrypted_server_has_its_own_certificate, a_wrong_address_is_refused)
