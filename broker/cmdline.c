@@ -118,12 +118,23 @@ static const char *argument_value(int argc, char **argv, int *i, const char *nam
     return *i + 1 < argc ? argv[++*i] : "";
 }
 
-/* And the environment, which stands above them. */
+static bool wants_environment(int argc, char **argv)
+{
+    for (int i = 1; i < argc; i++) {
+        if (strcmp(argv[i], "--environment") == 0)
+            return true;
+    }
+    return false;
+}
+
+/* The image's defaults, the files and the user's variables: each overrides those before it. */
 static bool read_files(int argc, char **argv, struct broker_options *options, struct buf *messages)
 {
-    bool environment = false;
+    bool environment = wants_environment(argc, argv);
     const char *value;
 
+    if (environment && environment_read_defaults(environ, options, messages) != PST_OK)
+        return false;
     for (int i = 1; i < argc; i++) {
         if ((value = argument_value(argc, argv, &i, "-c")) != NULL ||
             (value = argument_value(argc, argv, &i, "--config")) != NULL) {
@@ -131,8 +142,6 @@ static bool read_files(int argc, char **argv, struct broker_options *options, st
                 return false;
         } else if (strcmp(argv[i], "--set") == 0 || strcmp(argv[i], "--join") == 0) {
             i++;
-        } else if (strcmp(argv[i], "--environment") == 0) {
-            environment = true;
         }
     }
     return !environment || environment_read(environ, options, messages) == PST_OK;

@@ -126,8 +126,9 @@ def main(programs: str, version: str, path: str) -> None:
     config: dict[str, Any] = {
         "User": "%d:%d" % (USER, USER),
         "ExposedPorts": {"9092/tcp": {}, "9644/tcp": {}},
-        "Env": ["PATH=/usr/bin:/bin", "KAFKA_LOG_DIRS=/var/lib/penstock", "KAFKA_LISTENERS=PLAINTEXT://:9092",
-                "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092", "KAFKA_PENSTOCK_HTTP_LISTENER=http://:9644"],
+        "Env": ["PATH=/usr/bin:/bin", "PENSTOCK_DEFAULT_LOG_DIRS=/var/lib/penstock", "PENSTOCK_DEFAULT_LISTENERS=PLAINTEXT://:9092",
+                "PENSTOCK_DEFAULT_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092",
+                "PENSTOCK_DEFAULT_PENSTOCK_HTTP_LISTENER=http://:9644"],
         "Volumes": {"/var/lib/penstock": {}},
         "WorkingDir": "/var/lib/penstock",
         "StopSignal": "SIGTERM",

@@ -88,6 +88,23 @@ wait $!
     assert "greetings  3 partitions\n" in out, out
 
 
+def a_mounted_file_overrides_the_values_of_the_image():
+    image = Image("latest")
+    with open(image.folder + "/etc/server.properties", "w") as f:
+        f.write("listeners=SASL_PLAINTEXT://127.0.0.1:9092\nadvertised.listeners=SASL_PLAINTEXT://localhost:9092\n"
+                "sasl.enabled.mechanisms=SCRAM-SHA-256\nlog.dirs=/var/lib/penstock/mine\n")
+    out = image.run("""
+log=$ROOT/var/lib/penstock/out
+$run %s -c /etc/server.properties >$log 2>&1 &
+until grep -q daemon.ready $log; do kill -0 $! || { cat $log; exit 1; }; sleep 0.05; done
+kill $!
+wait $!
+cat $log
+ls $ROOT/var/lib/penstock/mine
+""" % " ".join(image.config["Entrypoint"]))
+    assert "SASL_PLAINTEXT" in out and "meta.properties" in out, out
+
+
 def testcontainers_starts_it_as_apache_kafka():
     if not os.path.exists("/bin/busybox"):
         print("no busybox (Debian's busybox-static): there is no image for Testcontainers")
@@ -140,5 +157,6 @@ missing = rooms.lacking()
 if missing or not os.path.exists(os.path.join(BUILD, "static/penstockd")):
     print(missing or "no static programs in this configuration")
     sys.exit(77)
-run(make, the_daemon_serves_in_an_image_of_a_few_megabytes, testcontainers_starts_it_as_apache_kafka,
+run(make, the_daemon_serves_in_an_image_of_a_few_megabytes, a_mounted_file_overrides_the_values_of_the_image,
+    testcontainers_starts_it_as_apache_kafka,
     kubernetes_runs_the_image_as_it_wants_to_be_run)

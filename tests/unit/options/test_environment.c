@@ -52,6 +52,8 @@ static void a_name_becomes_a_key_by_kafkas_rule(void **state)
     assert_int_equal(fixture->options.log_retention_ms, 1234);
     assert_string_equal(read_one(fixture, "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://a:1", PST_OK), "");
     assert_string_equal(fixture->options.advertised_listeners, "PLAINTEXT://a:1");
+    assert_string_equal(read_one(fixture, "KAFKA_CFG_LISTENERS=SASL_SSL://:1", PST_OK), ""); /* Bitnami's */
+    assert_string_equal(fixture->options.listeners, "SASL_SSL://:1");
     /* no option has one of these, so the warning tells what was read */
     assert_non_null(strstr(read_one(fixture, "KAFKA_A__B_C___D____E=1", PST_OK), "a_b.c-d-.e"));
 }
