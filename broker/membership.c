@@ -324,6 +324,7 @@ static void register_broker(struct metadata_start *start)
 {
     struct metadata_registration *registration = &start->registration;
     struct broker *broker = start->broker;
+    const struct log_dir *home = metadata_dir(broker->api.logs);
 
     *registration = (struct metadata_registration){
         .endpoints = start->endpoints,
@@ -331,6 +332,8 @@ static void register_broker(struct metadata_start *start)
         .rack = broker->options->broker_rack[0] == '\0' ? str_null() : str_of(broker->options->broker_rack),
         .unclean = !log_manager_was_closed(broker->api.logs),
         .previous_broker_epoch = log_manager_last_broker_epoch(broker->api.logs)};
+    if (home == NULL || fstat(log_dir_descriptor(home), &registration->lock) != 0)
+        registration->lock = (struct stat){0};
     network_fill_ports(&broker->network);
     for (unsigned i = 0; i < broker->network.advertised.count; i++) {
         const struct listener_address *address = &broker->network.advertised.at[i];

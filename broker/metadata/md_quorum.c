@@ -178,7 +178,7 @@ static void run_registered(struct worker_job *job)
     quorum->has_answer = true;
     if (quorum->news.error == KAFKA_NONE) {
         atomic_store_explicit(&quorum->md.broker_epoch, quorum->news.epoch, memory_order_relaxed);
-        incarnation_forget(quorum->md.settings.files, quorum->copy_dir);
+        incarnation_save(quorum->md.settings.files, quorum->copy_dir, &quorum->lock, quorum->news.epoch);
     }
     quorum_look_at_waiting(quorum);
 }
@@ -212,11 +212,17 @@ static void quorum_register(struct metadata *md, const struct metadata_registrat
                             struct metadata_intent *intent)
 {
     struct md_quorum *quorum = md_quorum_of(md);
+    int64_t dead_epoch =
+        registration->lock.st_ino == 0 ? -1 : incarnation_dead_epoch(quorum->copy_dir, &registration->lock);
 
+    /* Only one start tries: each attempt prolongs the session that a new incarnation waits for. */
+    if (dead_epoch >= 0)
+        incarnation_forget(md->settings.files, quorum->copy_dir);
+    quorum->lock = registration->lock;
     md_note_directories(md, registration);
     quorum->registering =
         (struct quorum_wait){.intent = intent, .is_over = registration_is_over, .until_us = INT64_MAX};
-    member_register(quorum->member, registration);
+    member_register(quorum->member, registration, dead_epoch);
     quorum_wait_for(quorum, &quorum->registering);
 }
 
@@ -260,6 +266,8 @@ static void run_left(struct worker_job *job)
     struct md_quorum *quorum = CONTAINER_OF(job, struct md_quorum, news.left);
 
     quorum->has_ended = true;
+    if (metadata_broker_epoch(&quorum->md) >= 0) /* the next start has no predecessor to fence */
+        incarnation_forget(quorum->md.settings.files, quorum->copy_dir);
     quorum_look_at_waiting(quorum);
     md_answer_error(&quorum->md, quorum->leaving, KAFKA_NONE, NULL);
 }

@@ -74,6 +74,7 @@ struct md_quorum {
     bool has_answer;   /* news.error and what follows are there */
     bool is_caught_up; /* the controllers know that we have seen our own registration */
     bool has_clients;  /* as the last image said */
+    struct stat lock;  /* as in the registration */
     _Atomic bool has_failed;
     bool has_ended;           /* nobody waits for anything any more */
     char text[MD_REASON_MAX]; /* why it has failed */

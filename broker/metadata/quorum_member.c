@@ -37,6 +37,7 @@ struct member {
 
     const struct metadata_registration *registration;
     struct uuid incarnation;
+    int64_t dead_epoch; /* of a predecessor that is still to be fenced; -1: none */
     struct broker_registration_request_listener *listeners;
     struct broker_registration_request_feature *features;
     struct broker_registration_request registration_body;
@@ -133,6 +134,21 @@ static const char *refusal_text(int16_t error)
     }
 }
 
+static void send_heartbeat(struct member *member);
+
+/* Sends one heartbeat under the predecessor's epoch.  It asks for fencing, since no clients are wanted yet.
+ * The controllers refuse it if another process has registered since. */
+static void fence_predecessor(struct member *member)
+{
+    LOG_INFO("cluster.predecessor",
+             "node=%" PRId32 " epoch=%" PRId64 " reason=\"the previous process of this broker has died\" "
+             "effect=\"the controllers are asked to fence it\"",
+             member->settings.node_id, member->dead_epoch);
+    member->epoch = member->dead_epoch;
+    member->dead_epoch = -1;
+    send_heartbeat(member);
+}
+
 static void note_registration(struct peer_request *request, pst_err_t error, const char *text,
                               const void *response)
 {
@@ -163,7 +179,10 @@ static void note_registration(struct peer_request *request, pst_err_t error, con
                  "broker.session.timeout.ms has passed, or another that runs\"",
                  member->settings.node_id);
     member->told_of_session = code == KAFKA_DUPLICATE_BROKER_REGISTRATION;
-    arm_member(member, AGAIN_US);
+    if (code == KAFKA_DUPLICATE_BROKER_REGISTRATION && member->dead_epoch >= 0)
+        fence_predecessor(member);
+    else
+        arm_member(member, AGAIN_US);
 }
 
 static void send_registration(struct member *member)
@@ -233,8 +252,6 @@ static void begin_registration(void *arg)
 
 /* ---- heartbeats ---- */
 
-static void send_heartbeat(struct member *member);
-
 static void note_refused_heartbeat(struct member *member, int16_t error)
 {
     if (member->refused != error)
@@ -295,6 +312,10 @@ static void note_heartbeat(struct peer_request *request, pst_err_t error, const 
 
     (void)text; /* the line has said it */
     member->is_asking = false;
+    if (member->stage == MEMBER_REGISTERING) { /* the heartbeat was that of an earlier incarnation */
+        arm_member(member, 0);
+        return;
+    }
     if (error == PST_ERR_NONE)
         take_broker_heartbeat(member, response);
     if (must_leave(member) || (error == PST_ERR_CLOSED && member->is_leaving)) {
@@ -377,9 +398,11 @@ static void hurry(struct member *member)
 
 /* ---- wishes ---- */
 
-void member_register(struct member *member, const struct metadata_registration *registration)
+void member_register(struct member *member, const struct metadata_registration *registration,
+                     int64_t dead_epoch)
 {
     member->registration = registration;
+    member->dead_epoch = dead_epoch;
     member->incarnation = uuid_random();
     reactor_run(reactor_of(member), begin_registration, member);
 }

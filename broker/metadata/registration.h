@@ -4,6 +4,8 @@
 
 #include "broker/metadata/image.h"
 
+#include <sys/stat.h>
+
 #define DIRECTORIES_MAX 64u /* of a broker */
 
 struct metadata_registration {
@@ -16,6 +18,8 @@ struct metadata_registration {
     /* The epoch under which this broker stopped cleanly, as all log directories say; -1: it did not, or never
      * ran.  Controllers take replicas of any other epoch for incomplete. */
     int64_t previous_broker_epoch;
+    /* The locked file of the log directory that holds the metadata (see incarnation.h); zeroed: unknown. */
+    struct stat lock;
 };
 
 #endif
