@@ -355,7 +355,8 @@ static void send_heartbeat(struct member *member)
     body->broker_id = member->settings.node_id;
     body->broker_epoch = member->epoch;
     body->current_metadata_offset = member->settings.applied_offset(member->settings.arg);
-    body->want_fence = !member->wants_clients || member->is_leaving;
+    body->want_fence = !member->wants_clients;
+    body->want_shut_down = member->is_leaving;
     body->offline_log_dirs = member->offline;
     body->offline_log_dirs_count = (int32_t)member->offline_count;
     member->offline_sent = member->offline_count;

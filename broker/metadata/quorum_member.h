@@ -53,7 +53,7 @@ void member_register(struct member *member, const struct metadata_registration *
 void member_unfence(struct member *member);
 /* Gives up all that it leads, at once, and goes on saying so. */
 void member_fence(struct member *member);
-/* Asks to be fenced, so that other brokers take over at once. */
+/* Controlled shutdown: the controllers move leadership away, and fence this broker once all others know. */
 void member_leave(struct member *member, int64_t timeout_ms);
 void member_note_offline(struct member *member, const struct uuid *directory);
 /* All directories that get no new replicas, up to DIRECTORIES_MAX: controllers are told once they know that

@@ -293,7 +293,7 @@ static void take_heartbeat(struct controller *controller, const struct broker_he
                            struct broker_heartbeat_response *answer)
 {
     struct broker_registration_change_record change;
-    bool fenced = request->want_fence ||
+    bool fenced = request->want_fence || request->want_shut_down ||
                   (controller->fenced && request->current_metadata_offset < controller->registered_at);
 
     if (request->broker_epoch != controller->broker_epoch) {
