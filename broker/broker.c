@@ -380,7 +380,7 @@ struct reload {
 
 int64_t broker_tick(struct broker *broker)
 {
-    replicas_look_for_room(&broker->replicas);
+    replicas_tick(&broker->replicas);
     if (broker->api.peers != NULL) {
         broker_note_failed_dirs(broker);
         registry_tick(broker->api.registry);

@@ -108,6 +108,7 @@ static enum pst_status start_moves(struct broker *broker)
 {
     struct replica_moves_settings settings = {.registry = broker->api.registry,
                                               .logs = broker->api.logs,
+                                              .dirs = &broker->replicas.dirs,
                                               .metadata = broker->api.metadata,
                                               .control = broker->api.control,
                                               .options = broker->options,

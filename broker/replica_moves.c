@@ -4,6 +4,7 @@
 #include "broker/log/log_move.h"
 #include "broker/metadata/metadata.h"
 #include "broker/options.h"
+#include "broker/replica_dirs.h"
 #include "broker/topic/registry.h"
 #include "common/clock.h"
 #include "common/logger.h"
@@ -46,76 +47,6 @@ struct replica_moves {
     struct list list;            /* struct move */
     struct pace pace;            /* of all copies together; under the mutex */
 };
-
-/* ---- what the metadata knows ---- */
-
-#define NOTED_AT_ONCE 1000u
-
-struct places {
-    struct metadata_intent intent;
-    struct registry *registry;
-    struct metadata *metadata;
-    const struct metadata_image *image; /* while the registry is searched */
-    struct metadata_directory_assignment found[NOTED_AT_ONCE];
-    unsigned count;
-};
-
-static void find_replica_place(struct partition *partition, void *arg)
-{
-    struct places *places = arg;
-    const struct metadata_topic *topic = metadata_topic_find_by_id(places->image, &partition->topic_id);
-    const struct metadata_partition *known;
-    struct uuid directory;
-
-    if (places->count == NOTED_AT_ONCE || partition_log(partition) == NULL || topic == NULL ||
-        partition->index >= topic->partition_count)
-        return;
-    known = topic->partitions[partition->index];
-    directory = log_dir_id(log_dir_of(partition_log(partition)));
-    for (int32_t i = 0; i < known->replica_count && known->directories != NULL; i++)
-        if (uuid_equal(&known->directories[i], &directory))
-            return;
-    places->found[places->count++] =
-        (struct metadata_directory_assignment){partition->topic_id, partition->index, directory};
-}
-
-static void note_next(struct places *places)
-{
-    places->image = metadata_acquire(places->metadata);
-    places->count = 0;
-    registry_each(places->registry, find_replica_place, places);
-    metadata_release(places->image);
-    if (places->count > 0)
-        metadata_assign_directories(places->metadata, places->found, places->count, &places->intent);
-    else
-        free(places);
-}
-
-static void places_noted(struct metadata_intent *intent)
-{
-    struct places *places = CONTAINER_OF(intent, struct places, intent);
-
-    if (intent->error != KAFKA_NONE) /* the next start finds them where they are */
-        LOG_WARN("partition.place", "reason=\"%s\"", intent->error_text);
-    if (intent->error == KAFKA_NONE && places->count == NOTED_AT_ONCE)
-        note_next(places);
-    else
-        free(places);
-}
-
-void replica_moves_note_places(struct registry *registry, struct metadata *metadata)
-{
-    struct places *places = malloc(sizeof *places);
-
-    if (places == NULL) {
-        LOG_WARN("partition.place", "reason=\"%s\"", pst_status_text(PST_NOMEM));
-        return;
-    }
-    places->intent.done = places_noted;
-    places->registry = registry;
-    places->metadata = metadata;
-    note_next(places);
-}
 
 /* ---- the switch ---- */
 
@@ -203,7 +134,7 @@ static void target_noted(struct metadata_intent *intent)
             switch_over(move, partition);
         partition_unref(partition);
         if (!move->moved) /* the metadata was told of another directory */
-            replica_moves_note_places(settings->registry, settings->metadata);
+            replica_dirs_changed(settings->dirs);
     }
     end_move(move);
 }

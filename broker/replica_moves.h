@@ -12,6 +12,7 @@
 
 struct broker_options;
 struct clock;
+struct replica_dirs;
 struct replica_moves;
 struct registry;
 struct log_manager;
@@ -23,6 +24,7 @@ struct replica_moves_settings {
     struct registry *registry;
     struct log_manager *logs;
     struct metadata *metadata;
+    struct replica_dirs *dirs;
     struct workers *control;
     const struct broker_options
         *options; /* replica.alter.log.dirs.io.max.bytes.per.second, looked at all the time */
@@ -42,10 +44,6 @@ int16_t replica_moves_begin(struct replica_moves *moves, struct str topic, int32
                             struct str path);
 /* The partition is deleted: to be called before its log is. */
 void replica_moves_forget(struct replica_moves *moves, const struct partition *partition);
-
-/* Tells the metadata in which directories partitions are, where it does not know.  Returns before that is
- * done; a failure is logged. */
-void replica_moves_note_places(struct registry *registry, struct metadata *metadata);
 
 struct replica_move_state {
     struct str topic; /* borrowed for the call */

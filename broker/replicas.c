@@ -110,12 +110,9 @@ static struct uuid assigned_directory(const struct replicas *replicas,
                                       const struct metadata_partition *partition)
 {
     static const uint8_t reserved[15] = {0}; /* unassigned, lost, migrating: the last byte differs */
+    struct uuid id = metadata_replica_directory(partition, replicas->env->node_id);
 
-    for (int32_t i = 0; i < partition->replica_count && partition->directories != NULL; i++)
-        if (partition->replicas[i] == replicas->env->node_id &&
-            memcmp(partition->directories[i].bytes, reserved, sizeof reserved) != 0)
-            return partition->directories[i];
-    return (struct uuid){{0}};
+    return memcmp(id.bytes, reserved, sizeof reserved) != 0 ? id : (struct uuid){{0}};
 }
 
 /* A partition that existed before, but whose directory the metadata does not know, may be in one that is
@@ -251,7 +248,7 @@ static void make_some(struct worker_job *job)
         free(first);
         replicas->progress.ended++;
         if (log_manager_dir_count(replicas->env->logs) > 1)
-            replica_moves_note_places(replicas->env->registry, replicas->env->metadata);
+            replica_dirs_changed(&replicas->dirs);
     }
     if (!list_is_empty(&replicas->unmade))
         workers_submit(replicas->env->control, job);
@@ -342,10 +339,11 @@ static void open_missing(struct worker_job *job)
     free(control);
 }
 
-void replicas_look_for_room(struct replicas *replicas)
+void replicas_tick(struct replicas *replicas)
 {
     struct control_job *control;
 
+    replica_dirs_tick(&replicas->dirs);
     if (!atomic_load(&replicas->logs_missing) || !log_manager_has_room(replicas->env->logs, 1))
         return;
     control = calloc(1, sizeof *control);
@@ -407,27 +405,6 @@ static void reconfigure_topic(struct replicas *replicas, const struct metadata_i
     }
 }
 
-static void run_noting(struct worker_job *job)
-{
-    struct control_job *control = CONTAINER_OF(job, struct control_job, job);
-    struct replicas *replicas = control->replicas;
-
-    free(control);
-    replica_moves_note_places(replicas->env->registry, replicas->env->metadata);
-}
-
-/* A subscriber must not send intents: a job of the control thread does. */
-static void note_places_soon(struct replicas *replicas)
-{
-    struct control_job *control = calloc(1, sizeof *control);
-
-    if (control == NULL) /* the next start does it */
-        return;
-    control->job.run = run_noting;
-    control->replicas = replicas;
-    workers_submit(replicas->env->control, &control->job);
-}
-
 /* The partitions that were here before, as they are now.  Returns how many have left. */
 static unsigned update_replicas(struct replicas *replicas, const struct metadata_image *image,
                                 const struct metadata_topic *before, const struct metadata_topic *topic)
@@ -479,7 +456,7 @@ static void topic_metadata_changed(void *arg, const struct metadata_image *image
         log_manager_forget_deleted(replicas->env->logs);
     if (added > 0 &&
         log_manager_dir_count(replicas->env->logs) > 1) /* with one directory, the metadata knows it */
-        note_places_soon(replicas);
+        replica_dirs_changed(&replicas->dirs);
     for (unsigned i = 0; i < delta->config_count; i++) {
         if (delta->configs[i].type == METADATA_RESOURCE_TOPIC)
             reconfigure_topic(replicas, image, delta->configs[i].name);
@@ -549,6 +526,7 @@ void replicas_init(struct replicas *replicas, const struct api_env *env)
 {
     *replicas = (struct replicas){.env = env, .making.run = make_some};
     list_init(&replicas->unmade);
+    replica_dirs_init(&replicas->dirs, env);
 }
 
 void replicas_reconfigure(struct replicas *replicas, const struct metadata_image *image)
@@ -570,7 +548,7 @@ enum pst_status replicas_load(struct replicas *replicas)
     metadata_release(loading.image);
     if (status != PST_OK)
         return status;
-    replica_moves_note_places(replicas->env->registry, replicas->env->metadata);
+    replica_dirs_changed(&replicas->dirs);
     replicas->serving = true;
     return metadata_subscribe(replicas->env->metadata, topic_metadata_changed, replicas);
 }

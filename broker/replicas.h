@@ -6,6 +6,7 @@
 #define PENSTOCK_BROKER_REPLICAS_H
 
 #include "broker/api/api_env.h"
+#include "broker/replica_dirs.h"
 #include "common/status.h"
 
 #include <stdatomic.h>
@@ -24,6 +25,7 @@ struct replicas {
     struct list unmade;        /* partitions of large topics, in the order they are made */
     struct worker_job making;  /* queued unless that is empty */
     struct making_progress progress;
+    struct replica_dirs dirs;
 };
 
 void replicas_init(struct replicas *replicas, const struct api_env *env);
@@ -32,7 +34,8 @@ void replicas_init(struct replicas *replicas, const struct api_env *env);
 MUST_CHECK enum pst_status replicas_load(struct replicas *replicas);
 /* Applies changed options of the broker to the topics that do not override them. */
 void replicas_reconfigure(struct replicas *replicas, const struct metadata_image *image);
-/* Creates the logs that could not be created for lack of space, once there is some.  Any thread. */
-void replicas_look_for_room(struct replicas *replicas);
+/* Tries again what has failed: opening logs, and reporting their directories.  About once a second; any
+ * thread. */
+void replicas_tick(struct replicas *replicas);
 
 #endif

@@ -62,6 +62,17 @@ static inline bool metadata_ids_have(const int32_t *ids, int32_t count, int32_t 
     return false;
 }
 
+/* The directory id of this broker's replica; zero: the metadata has none. */
+static inline struct uuid metadata_replica_directory(const struct metadata_partition *partition,
+                                                     int32_t broker_id)
+{
+    for (int32_t i = 0; i < partition->replica_count && partition->directories != NULL; i++) {
+        if (partition->replicas[i] == broker_id)
+            return partition->directories[i];
+    }
+    return (struct uuid){{0}};
+}
+
 struct metadata_topic {
     _Atomic unsigned references;
     uint64_t change; /* private: number of the change that made it */

@@ -301,19 +301,37 @@ void quorum_create_topics(struct metadata *md, struct metadata_new_topic *topics
 
 static void send_assignments(struct quorum_call *call);
 
-/* Single partitions may be refused: they have moved or are gone, and the next image says so. */
+/* The first error of the response.  A partition that has moved or is gone is none: the next image says so. */
+static int16_t assignment_error(const struct assign_replicas_to_dirs_response *response)
+{
+    for (int32_t d = 0; d < response->directories_count; d++) {
+        for (int32_t t = 0; t < response->directories[d].topics_count; t++) {
+            const struct assign_replicas_to_dirs_response_topic_data *topic =
+                &response->directories[d].topics[t];
+
+            for (int32_t p = 0; p < topic->partitions_count; p++) {
+                int16_t error = topic->partitions[p].error_code;
+
+                if (error != KAFKA_NONE && error != KAFKA_UNKNOWN_TOPIC_ID &&
+                    error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION && error != KAFKA_NOT_LEADER_OR_FOLLOWER)
+                    return error;
+            }
+        }
+    }
+    return response->error_code;
+}
+
 static void directories_assigned(struct peer_request *request, pst_err_t error, const char *text,
                                  const void *response)
 {
     struct quorum_call *call = CONTAINER_OF(request, struct quorum_call, request);
-    const struct assign_replicas_to_dirs_response *answer = response;
+    int16_t code = error == PST_ERR_NONE ? assignment_error(response) : KAFKA_REQUEST_TIMED_OUT;
 
     (void)text;
     if (error != PST_ERR_NONE)
-        settle_call(call, KAFKA_REQUEST_TIMED_OUT, no_answer);
+        settle_call(call, code, no_answer);
     else
-        settle_call(call, answer->error_code,
-                    answer->error_code == KAFKA_NONE ? NULL : kafka_error_text(answer->error_code));
+        settle_call(call, code, code == KAFKA_NONE ? NULL : kafka_error_text(code));
 }
 
 /* Whether the image has our replica there, or no such replica. */
