@@ -440,10 +440,27 @@ static bool is_better_dir(const struct manager_dir *a, const struct manager_dir 
     return a->partitions < b->partitions;
 }
 
+/* Whether a log that no directory has may be created in any of them.  A replica whose directory this broker
+ * does not have was on a disk that has been replaced or removed, unless an offline directory may be that
+ * disk.  A standalone broker has no other copy, and waits for the disk. */
+static bool may_go_anywhere(const struct log_manager *manager, const struct uuid *directory)
+{
+    if (uuid_is_zero(directory))
+        return true;
+    for (unsigned i = 0; i < manager->dir_count; i++) {
+        struct uuid id = manager_dir_id(manager, i);
+
+        if (uuid_equal(directory, &id))
+            return false;
+    }
+    return manager->env.replicated && log_manager_is_complete(manager);
+}
+
 /* dir_count: nowhere. */
 static unsigned choose_dir(const struct log_manager *manager, struct str topic,
                            const struct log_wanted *wanted)
 {
+    bool anywhere = may_go_anywhere(manager, &wanted->directory);
     unsigned best = manager->dir_count;
 
     for (unsigned i = 0; i < manager->dir_count; i++)
@@ -452,8 +469,7 @@ static unsigned choose_dir(const struct log_manager *manager, struct str topic,
     for (unsigned i = 0; i < manager->dir_count; i++) {
         struct uuid id = manager_dir_id(manager, i);
 
-        if (log_dir_is_offline(manager->dirs[i].dir) ||
-            (!uuid_is_zero(&wanted->directory) && !uuid_equal(&wanted->directory, &id)))
+        if (log_dir_is_offline(manager->dirs[i].dir) || (!anywhere && !uuid_equal(&wanted->directory, &id)))
             continue;
         if (best == manager->dir_count || is_better_dir(&manager->dirs[i], &manager->dirs[best]))
             best = i;

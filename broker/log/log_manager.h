@@ -125,9 +125,9 @@ struct log_wanted {
     char *text; /* malloc'ed or NULL */
 };
 /* Opens partitions of a topic, each where it lies, or makes it: in the directory it should be in, or where
- * that is not known in the online one with the fewest partitions, a cordoned one last; several at a time on
- * the workers, so that they share the disk's syncs.  Blocks. log_manager_find has those whose status is
- * PST_OK. PST_OFFLINE: that directory, or all, are offline; else as log_open.
+ * that is not known, or in a cluster is gone, in the online one with the fewest partitions, a cordoned one
+ * last; several at a time on the workers, so that they share the disk's syncs.  Blocks. log_manager_find has
+ * those whose status is PST_OK. PST_OFFLINE: that directory, or all, are offline; else as log_open.
  */
 void log_manager_open(struct log_manager *manager, struct str topic, const struct uuid *topic_id,
                       const struct log_config *config, struct log_wanted *wanted, unsigned count);
