@@ -107,11 +107,11 @@ class Flood(Worker):
 
     The producer is not idempotent and never retries. Every request has its own value, and all batches have the same size."""
 
-    PARTITIONS, IN_FLIGHT = 32, 32
+    PARTITIONS = 32
 
-    def __init__(self, cluster: Cluster, topic: str, node_id: int) -> None:
+    def __init__(self, cluster: Cluster, topic: str, node_id: int, in_flight: int) -> None:
         super().__init__(cluster, "flood-%d" % node_id, 0.01)
-        self.topic, self.node_id, self.sent = topic, node_id, 0
+        self.topic, self.node_id, self.in_flight, self.sent = topic, node_id, in_flight, 0
         self.acknowledged: list[list[tuple[int, bytes]]] = [[] for _ in range(self.PARTITIONS)]  # offset and value
 
     def send(self, client: penstock.Client) -> bytes:
@@ -138,7 +138,7 @@ class Flood(Worker):
             pending = collections.deque([self.send(client)])
             while pending:
                 if self.receive(client, pending.popleft()) and not self.ending.is_set():
-                    pending.extend([self.send(client) for _ in range(self.IN_FLIGHT - len(pending))])
+                    pending.extend([self.send(client) for _ in range(self.in_flight - len(pending))])
         except (OSError, penstock.Closed) as error:
             self.problem = repr(error)
             self.routes.forget()
@@ -186,7 +186,7 @@ class NewTopics(Worker):
 
     Every third topic is deleted before the commit, which must not block the next transaction."""
 
-    def __init__(self, cluster: Cluster, name: str, pause: float, assignment: Callable[[], list[list[int]]] | None = None) -> None:
+    def __init__(self, cluster: Cluster, name: str, pause: float, assignment: list[list[int]] | None = None) -> None:
         super().__init__(cluster, name, pause)
         self.assignment, self.next = assignment, 0
         self.producer: Producer | None = None
@@ -195,7 +195,7 @@ class NewTopics(Worker):
         layout = {"numPartitions": 2, "replicationFactor": 3}
         if self.assignment:
             layout = {"numPartitions": -1, "replicationFactor": -1,
-                      "assignments": [{"partitionIndex": index, "brokerIds": ids} for index, ids in enumerate(self.assignment())]}
+                      "assignments": [{"partitionIndex": index, "brokerIds": ids} for index, ids in enumerate(self.assignment)]}
         result = self.routes.ask_any("CreateTopics", 5, {"timeoutMs": 5000, "topics": [{"name": topic, **layout}]})["topics"][0]
         assert result["errorCode"] in (0, TOPIC_EXISTS), result
 

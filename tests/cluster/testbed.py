@@ -20,6 +20,7 @@ from routes import RoamingRoutes
 BROKERS = (1, 2, 3)
 SETTINGS = ["offsets.topic.replication.factor=3", "transaction.state.log.replication.factor=3", "auto.create.topics.enable=false",
             "replica.lag.time.max.ms=3000", "replica.fetch.backoff.ms=200", "initial.broker.registration.timeout.ms=600000"]
+RARE_DELAYS = "coordinator=1-20@5,marker=1-20@5,shard-load=0-50,image=1-10@10"  # during all faults
 CLOCKS = {1: "+30m", 2: "-30m"}  # beyond an hour the client is refused: message.timestamp.after.max.ms
 PLAIN = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="secret" user_node="secret";'
 SCRAM = 'org.apache.kafka.common.security.scram.ScramLoginModule required username="node" password="secret";'
@@ -58,6 +59,7 @@ class Daemon(nodes.Broker):
         self.disks = [os.path.join(self.dir, "disk%d" % (i + 1)) for i in range(disks)]
         self.settings.append("log.dirs=" + ",".join(self.disks))
         self.environment["PENSTOCK_FAULTS"] = self.dir + ".faults"
+        self.environment["PENSTOCK_DELAYS"] = RARE_DELAYS
         with open(self.dir + ".faults", "w+b") as f:
             f.truncate(mmap.PAGESIZE)
             self.order = mmap.mmap(f.fileno(), mmap.PAGESIZE)
@@ -154,7 +156,7 @@ class Testbed:
         try:
             return eventually(watched, seconds, what)
         except AssertionError as error:
-            raise Violation("waited %d s for %s" % (seconds, error)) from None
+            raise Violation("waited %d s for %s" % (seconds, str(error).replace("AssertionError", ""))) from None
 
     def wait_for_progress(self, workers: Iterable, when: str, excused: Callable[[], bool] = lambda: False) -> None:
         """Until each worker has completed an operation that it began after this call, or until excused() is true."""

@@ -15,7 +15,7 @@ from links import Link
 from load import Flood, NewTopics, Writer
 from nodes import SESSION_MS, Cluster
 from routes import TXN
-from testbed import BROKERS, Daemon, Testbed, Violation
+from testbed import BROKERS, RARE_DELAYS, Daemon, Testbed, Violation
 
 SESSION_SECONDS = SESSION_MS / 1000
 FAULTS: dict[str, str] = {}  # the name of each fault, and what it needs besides processes
@@ -105,11 +105,11 @@ class Faults:
                 raise Violation("%s: %s" % (worker.name, worker.fault))
 
     @contextlib.contextmanager
-    def flood(self) -> Iterator[dict[int, Flood]]:
+    def flood(self, in_flight: int = 32) -> Iterator[dict[int, Flood]]:
         """Saturates the brokers with writes to a topic of its own, which is checked and deleted afterwards."""
         bed, topic = self.bed, "flood%d" % self.injected.total()
         bed.wait(lambda: bed.routes.create_topic(topic, Flood.PARTITIONS, 3) or True, "a new topic")
-        floods = {node_id: Flood(bed.cluster, topic, node_id) for node_id in BROKERS}
+        floods = {node_id: Flood(bed.cluster, topic, node_id, in_flight) for node_id in BROKERS}
         for flood in floods.values():
             flood.start()
         try:
@@ -125,12 +125,25 @@ class Faults:
         bed.wait(lambda: bed.routes.ask_any("DeleteTopics", 4, {"timeoutMs": 5000, "topicNames": [topic]})["responses"][0]["errorCode"] in (0, 3),
                  "the deletion of " + topic)
 
+    @contextlib.contextmanager
+    def delayed(self, delays: str) -> Iterator[None]:
+        """Runs our brokers with these delay points (tests/faults/delays.c). They are read at the start, so the brokers restart."""
+        def restart_with(text: str) -> None:
+            for node_id, daemon in self.bed.daemons.items():
+                daemon.environment["PENSTOCK_DELAYS"] = "seed=%d,%s" % (self.random.randrange(1 << 32), text)
+                self.bed.stop(node_id)
+            self.bed.start(*self.bed.daemons)
+            self.bed.wait_until_in_sync()
+        say("restart the brokers with the delays " + delays)
+        restart_with(delays)
+        yield
+        restart_with(RARE_DELAYS)
+
     # ---- leaders and topics ----
 
-    @fault()
-    def move_leaders(self) -> None:
+    def elections(self, in_flight: int) -> None:
         """Preferred elections of all partitions, one after the other, each against a leader that is saturated."""
-        with self.flood() as floods:
+        with self.flood(in_flight) as floods:
             leader = self.random.choice(BROKERS)
             for _ in range(10):
                 leader = self.random.choice(others(leader))
@@ -138,14 +151,25 @@ class Faults:
                 self.bed.wait_for_progress([floods[leader]], "at the new leader", lambda: not self.bed.elect([leader, *others(leader)]))
 
     @fault()
+    def move_leaders(self) -> None:
+        self.elections(32)
+
+    @fault()
+    def move_leaders_delayed(self) -> None:
+        """The brokers spend most of their time between an append and its acknowledgement, so that is where the role changes."""
+        with self.delayed("before-append=0-1,produce=1-4,coordinator=10-30,marker=10-30,shard-load=0-30"):
+            self.elections(2)
+
+    @fault()
     def new_topics(self) -> None:
-        """Transactions in topics that the coordinator's broker learns of last, because it has many logs to create."""
+        """Transactions in topics that the coordinator learns of last: its broker has many logs to create, and subscribers are delayed."""
         name = "new%d" % self.injected.total()
-        home = self.bed.wait(lambda: self.bed.routes.coordinator(name, TXN), "a transaction coordinator")
-        worker = NewTopics(self.bed.cluster, name, 0, lambda: [others(home)[:1]] + [[home]] * 100)
-        worker.start()
-        self.bed.wait_for_progress([worker], "of transactions in new topics")
-        self.finish([worker])
+        with self.delayed("image=10-20"):
+            home = self.bed.wait(lambda: self.bed.routes.coordinator(name, TXN), "a transaction coordinator")
+            worker = NewTopics(self.bed.cluster, name, 0, [others(home)[:1]] + [[home]] * 100)
+            worker.start()
+            self.bed.wait_for_progress([worker], "of transactions in new topics")
+            self.finish([worker])
 
     # ---- processes ----
 
