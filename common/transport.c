@@ -1,6 +1,7 @@
 #include "common/transport.h"
 
 #include <errno.h>
+#include <stdatomic.h>
 #include <stdint.h>
 #include <string.h>
 #include <sys/sendfile.h>
@@ -89,6 +90,13 @@ static ssize_t send_read_bytes(struct transport *transport, int file, off_t posi
     return (ssize_t)done;
 }
 
+static _Atomic uint64_t sendfile_bytes;
+
+uint64_t transport_sendfile_bytes(void)
+{
+    return atomic_load_explicit(&sendfile_bytes, memory_order_relaxed);
+}
+
 ssize_t transport_send_file(struct transport *transport, int file, off_t position, size_t length,
                             void *scratch, size_t scratch_bytes)
 {
@@ -96,6 +104,8 @@ ssize_t transport_send_file(struct transport *transport, int file, off_t positio
 
     if (transport->kind->send_file != NULL) {
         done = transport->kind->send_file(transport, file, position, length);
+        if (done > 0)
+            atomic_fetch_add_explicit(&sendfile_bytes, (uint64_t)done, memory_order_relaxed);
         if (done >= 0 || (errno != EINVAL && errno != ENOSYS)) /* these: not from this file system */
             return done;
     }

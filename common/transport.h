@@ -9,6 +9,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 #include <sys/types.h>
 #include <sys/uio.h>
 
@@ -97,5 +98,8 @@ static inline void transport_close(struct transport *transport)
 {
     transport->kind->close(transport);
 }
+
+/* How many bytes transport_send_file has sent with sendfile, in the whole process.  Any thread. */
+uint64_t transport_sendfile_bytes(void);
 
 #endif

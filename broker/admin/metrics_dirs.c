@@ -2,9 +2,12 @@
 
 #include "broker/admin/metric_text.h"
 #include "broker/log/cleaner.h"
+#include "broker/log/landing.h"
 #include "broker/log/log_dir.h"
 #include "broker/log/log_manager.h"
+#include "broker/log/window_budget.h"
 #include "common/histogram.h"
+#include "common/transport.h"
 
 #include <stdio.h>
 
@@ -85,6 +88,31 @@ static void write_compaction(struct log_manager *logs, struct buf *to)
     metric_value_seconds(to, counts.oldest_ms * 1000);
 }
 
+static void write_data_path(struct buf *to)
+{
+    static const char *const methods[LANDING_METHOD_COUNT] = {
+        [LANDING_MMAP] = "mmap", [LANDING_WRITE] = "write"};
+    struct window_budget used = window_budget_used();
+    struct window_budget limits = window_budget_limits();
+
+    metric_family(to, "penstock_log_appended_bytes_total", "counter",
+                  "Bytes appended to partitions: copied into a mapping of the segment, or written.");
+    for (unsigned i = 0; i < LANDING_METHOD_COUNT; i++) {
+        metric_name(to, "penstock_log_appended_bytes_total");
+        metric_label(to, "method", str_of(methods[i]));
+        metric_value(to, (int64_t)landing_total_bytes((enum landing_method)i));
+    }
+    metric_single(to, "penstock_sendfile_bytes_total", "counter",
+                  "Bytes of records that were served with sendfile.", (int64_t)transport_sendfile_bytes());
+    metric_single(to, "penstock_log_windows", "gauge", "Partitions that have a window prepared for appends.",
+                  used.windows);
+    metric_single(to, "penstock_log_windows_max", "gauge", "The limit on penstock_log_windows.",
+                  limits.windows);
+    metric_single(to, "penstock_log_window_bytes", "gauge", "Size of all windows together.", used.bytes);
+    metric_single(to, "penstock_log_window_bytes_max", "gauge", "The limit on penstock_log_window_bytes.",
+                  limits.bytes);
+}
+
 void metrics_write_dirs(struct log_manager *logs, struct buf *to)
 {
     unsigned count = log_manager_dir_count(logs);
@@ -118,5 +146,6 @@ void metrics_write_dirs(struct log_manager *logs, struct buf *to)
         begin_dir(to, "penstock_log_cold_read_bytes_total", log_manager_dir(logs, i));
         metric_value(to, (int64_t)*log_dir_cold_bytes(log_manager_dir(logs, i)));
     }
+    write_data_path(to);
     write_compaction(logs, to);
 }

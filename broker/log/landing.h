@@ -1,4 +1,4 @@
-/* How batches get into the file: copied into the window where the tail is mapped, written otherwise. */
+/* How batches get into the file: copied into the window where it is ready, written with pwritev otherwise. */
 #ifndef PENSTOCK_BROKER_LOG_LANDING_H
 #define PENSTOCK_BROKER_LOG_LANDING_H
 
@@ -11,9 +11,13 @@ struct log;
 
 #define LANDING_PARTS_MAX 16u
 
-/* One after the other at the end of the active segment, where the next append overwrites them until they are
- * published.  Both ways leave the same bytes, and zeros after them.  Uses `parts` up.  append_lock. */
+/* Puts the parts one after the other at the end of the active segment, where the next append overwrites them
+ * unless they are published.  A fault in the mapping is PST_IO.  Uses `parts` up.  append_lock. */
 MUST_CHECK enum pst_status land_parts(struct log *log, struct iovec *parts, unsigned count,
                                       int64_t size_bytes);
+
+enum landing_method { LANDING_MMAP, LANDING_WRITE, LANDING_METHOD_COUNT };
+/* What all logs of the process have appended by that method.  Any thread. */
+uint64_t landing_total_bytes(enum landing_method method);
 
 #endif

@@ -3,6 +3,7 @@
 #include "broker/log/log_dir.h"
 #include "broker/log/partition_metadata.h"
 #include "broker/log/trash.h"
+#include "broker/log/window_budget.h"
 #include "common/logger.h"
 #include "protocol/record_batch.h"
 
@@ -102,6 +103,7 @@ static void log_free(struct log *log)
     pthread_mutex_destroy(&log->seal_lock);
     pthread_mutex_destroy(&log->files_lock);
     pthread_mutex_destroy(&log->append_lock);
+    pthread_mutex_destroy(&log->trim_lock);
     pthread_mutex_destroy(&log->state_lock);
     pthread_mutex_destroy(&log->flush_lock);
     pthread_mutex_destroy(&log->sync_lock);
@@ -126,6 +128,7 @@ static struct log *log_new(const struct log_env *env, struct log_dir *dir, const
 
     if (log == NULL)
         return NULL;
+    window_budget_init();
     log->env = *env;
     log->dir = dir;
     log->config = *config;
@@ -134,6 +137,7 @@ static struct log *log_new(const struct log_env *env, struct log_dir *dir, const
     pthread_mutex_init(&log->seal_lock, NULL);
     pthread_mutex_init(&log->files_lock, NULL);
     pthread_mutex_init(&log->append_lock, NULL);
+    pthread_mutex_init(&log->trim_lock, NULL);
     pthread_mutex_init(&log->state_lock, NULL);
     pthread_mutex_init(&log->flush_lock, NULL);
     pthread_mutex_init(&log->sync_lock, NULL);
@@ -232,6 +236,8 @@ bool log_append_blocks(const struct log *log, enum compress_codec codec)
 
     if (atomic_load_explicit(&log->active_closed, memory_order_relaxed) || open_files_full())
         return true; /* a roll opens one, too */
+    if (atomic_load_explicit(&log->trimming, memory_order_relaxed))
+        return true;
     return wanted != LOG_COMPRESSION_PRODUCER && wanted != (int)codec;
 }
 
@@ -307,6 +313,7 @@ void log_append_prepare(struct log *log)
     if (log->active_closed || open_files_full())
         log_make_room(log);
     wait_for_seals(log);
+    window_await_trim(log);
 }
 
 unsigned log_list_files(struct log *log, uint64_t *to, unsigned count_max)

@@ -44,6 +44,7 @@ struct log_env {
      * log_set_high_watermark says more.  false: it follows the end from the start on. */
     bool replicated;
     bool map_landing;         /* false: every append is written, none lands in a mapping */
+    bool map_always;          /* with map_landing: also map where writing is cheaper */
     int64_t mapped_batch_max; /* with larger batches, on average, a log is written */
 };
 

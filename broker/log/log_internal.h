@@ -5,6 +5,7 @@
 #ifndef PENSTOCK_BROKER_LOG_LOG_INTERNAL_H
 #define PENSTOCK_BROKER_LOG_LOG_INTERNAL_H
 
+#include "broker/log/append_rate.h"
 #include "broker/log/epoch_cache.h"
 #include "broker/log/log.h"
 #include "broker/log/producer_marks.h"
@@ -57,11 +58,11 @@ struct log {
     int64_t roll_jitter_ms;          /* append_lock */
     struct window *window;           /* append_lock; NULL: every append is written */
     int64_t window_refused_until_us; /* append_lock */
-    int64_t rate_since_us;           /* append_lock: what was appended since then */
-    int64_t rate_bytes;
-    int64_t rate_appends;
-    bool busy; /* much was appended of late */
-    bool hot;  /* and in batches so small that mapping pays */
+    bool window_closing;             /* append_lock: a worker is about to cut the active segment to its end */
+    struct append_rate rate;         /* append_lock */
+    int64_t rate_end_offset;         /* append_lock: the end offset that `rate` has counted up to */
+    pthread_mutex_t trim_lock;       /* held across that cut; taken under append_lock */
+    _Atomic bool trimming;           /* set under both */
 
     pthread_mutex_t state_lock;
     struct segment **segments; /* by base offset; the last one is active */

@@ -348,21 +348,29 @@ int64_t segment_find_time(const struct segment *segment, int64_t timestamp_ms)
     return offset;
 }
 
+enum pst_status segment_trim_unsynced(struct segment *segment, int64_t size_bytes)
+{
+    struct stat info;
+
+    if (fstat(segment->fd, &info) != 0)
+        return PST_IO;
+    if (info.st_size <= size_bytes)
+        return PST_OK;
+    atomic_store(&segment->trim_unsynced, true);
+    return segment->files->ftruncate(segment->fd, size_bytes) == 0 ? PST_OK : pst_status_of_errno(errno);
+}
+
 enum pst_status segment_trim(struct segment *segment)
 {
     enum pst_status status = segment_ready(segment);
-    struct stat info;
 
     if (status != PST_OK)
         return status;
-    if (fstat(segment->fd, &info) != 0)
+    if (segment_trim_unsynced(segment, segment->size_bytes) != PST_OK)
         return PST_IO;
-    if (info.st_size <= segment->size_bytes)
-        return PST_OK;
-    return segment->files->ftruncate(segment->fd, segment->size_bytes) == 0 &&
-                   segment->files->fdatasync(segment->fd) == 0
-               ? PST_OK
-               : PST_IO;
+    if (atomic_exchange(&segment->trim_unsynced, false) && segment->files->fdatasync(segment->fd) != 0)
+        return PST_IO;
+    return PST_OK;
 }
 
 #define INDEX_UNFINISHED_SUFFIX ".tmp"

@@ -38,7 +38,7 @@ struct segment {
     char *path;                 /* of the .log file */
     const char *ending;         /* of all its file names: "", or what a compaction writes to; static */
     _Atomic int64_t size_bytes; /* published */
-    int64_t padded_to;          /* with zeros, for appends to come: landing.c; append_lock */
+    _Atomic bool trim_unsynced; /* a power failure may bring back zeros beyond the end */
     int64_t max_timestamp_ms;
     int64_t max_timestamp_offset; /* last offset of its batch */
     int64_t first_timestamp_ms;   /* of the first batch, -1: empty */
@@ -125,6 +125,9 @@ int64_t segment_find_time(const struct segment *segment, int64_t timestamp_ms);
 /* Cuts what lies beyond the published end, durably: the rest of a write that failed, of a preallocation. Only
  * when nothing is appended to the segment any more.  Blocks. */
 MUST_CHECK enum pst_status segment_trim(struct segment *segment);
+/* Cuts the open file to `size_bytes` without waiting for the disk; segment_trim syncs that later.  No append
+ * may run meanwhile.  Blocks. */
+MUST_CHECK enum pst_status segment_trim_unsynced(struct segment *segment, int64_t size_bytes);
 /* Writes both indexes, with a final time entry, exactly as long as they are.  After a failure there is none:
  * one of an earlier stop would pass for whole.  Blocks. */
 MUST_CHECK enum pst_status segment_write_indexes(struct segment *segment);

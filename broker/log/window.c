@@ -2,189 +2,231 @@
 
 #include "broker/log/log_dir.h"
 #include "broker/log/log_internal.h"
-#include "common/logger.h"
+#include "broker/log/window_budget.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
-/* Below this prefaulting costs more than it saves: pages populated ahead are dirty, and a tail slower than
- * the kernel's 30 s expiry writes them twice. */
-#define HOT_BYTES_PER_S     (INT64_C(10) * 1000 * 1000)
-/* Many small appends gain as well: a copy is a tenth of a write call. */
-#define HOT_APPENDS_PER_S   10000
-/* Given up below a quarter of either, so that a log at the border does not flap. */
-#define COLD_DIVISOR        4
-#define RATE_PERIOD_US      (250 * 1000)
-
-#define POPULATE_STEP_BYTES (INT64_C(2) << 20) /* one step stalls nobody for longer than about 2 ms */
-/* Page faults of one step.  With more, in smaller folios, writing is cheaper. */
-#define STEP_FAULTS_MAX     16
-#define AHEAD_BYTES         (INT64_C(16) << 20) /* some 10 ms of what one loop can receive */
-#define ALLOCATE_STEP_BYTES AHEAD_BYTES
-/* A tail that is not mapped is allocated ahead by this share of its segment, so that logs which go quiet keep
- * little of the disk; and not before that is worth a job. */
-#define AHEAD_DIVISOR       8
-#define ALLOCATED_FROM      (AHEAD_DIVISOR * POPULATE_STEP_BYTES)
-/* All mapped windows of the process together; 16 hot logs.  The rest is written. */
-#define WINDOWS_BYTES_MAX   (INT64_C(256) << 20)
+/* A mapping spans this many times the size of its window; then a new window takes over.  Mapping every active
+ * segment whole would take terabytes of address space. */
+#define SPAN_WINDOWS      128
+/* A window that holds this many times what the log needs now is closed, and its zeros are cut off. */
+#define OVERSIZE_FACTOR   4
+#define UNMAP_BYTES_MIN   (INT64_C(64) << 10)
+/* A window above this size takes at most a fraction of the free disk space. */
+#define SPACE_CHECK_BYTES (INT64_C(1) << 20)
+#define SPACE_DIVISOR     8
 /* After the file system refused: a full disk may have room again. */
-#define REFUSED_PAUSE_US    (INT64_C(10) * 1000 * 1000)
+#define REFUSED_PAUSE_US  (INT64_C(10) * 1000 * 1000)
 
-static _Atomic int64_t windows_bytes;
-
+/* Positions are those of the segment file. */
 struct window {
     struct worker_job job;
     struct log *log;
     struct segment *segment; /* referenced */
-    bool maps;               /* else it is only allocated */
-    uint8_t *at;             /* of file position 0; NULL: not mapped yet */
-    int64_t length;          /* of the mapping; worker, constant once `to` is set */
-    int64_t unmapped_to;     /* worker */
-    int64_t allocated_to;    /* worker */
-    /* Worker.  Written pages are in small folios on every system, and so are those that the kernel reads
-     * ahead with them: faults below say nothing. */
-    int64_t judged_from;
-    /* Writer: the job (release); reader: the append side (acquire).  `to` publishes `at` and the pages below
-     * it. */
-    _Atomic int64_t from;
-    _Atomic int64_t to;
-    _Atomic bool busy;   /* set by the append side, cleared by the job */
-    _Atomic bool failed; /* by the job: give it up */
+    enum window_kind kind;
+    unsigned cuts;      /* the log's, when the window was opened */
+    int64_t page_bytes; /* every position below, but `end`, is a multiple of it */
+    int64_t begin;      /* of the mapping */
+    int64_t end;
+    int64_t held_bytes;      /* of the budget; append_lock */
+    struct window_plan plan; /* set by the append side for the next job */
+
+    /* The job's. */
+    uint8_t *at; /* of `begin`; NULL: not mapped */
+    int64_t unmapped_to;
+    int64_t allocated_to;
+    int64_t writable_to;
+    int64_t extend_at; /* the next job is due when the log ends here */
+    bool failed;
+
+    _Atomic int64_t ready_to; /* stored by the job, with release: publishes `at` and the pages below */
+    _Atomic bool
+        busy; /* set by the append side; the job clears it, with release, and so hands its fields back */
 };
-
-bool window_wants_room(const struct log *log)
-{
-    return log->busy && log->config.flush_messages == INT64_MAX &&
-           (log->dir == NULL || log_dir_has_large_folios(log->dir));
-}
-
-uint8_t *window_place(const struct log *log, int64_t position, int64_t size_bytes)
-{
-    const struct window *window = log->window;
-    int64_t to;
-
-    if (window == NULL || !window->maps || window->segment != log_active(log))
-        return NULL;
-    to = atomic_load_explicit(&window->to, memory_order_acquire);
-    if (to == 0 || position < atomic_load_explicit(&window->from, memory_order_acquire) || position > to ||
-        size_bytes > to - position)
-        return NULL;
-    return window->at + position;
-}
 
 static int64_t round_down(int64_t value, int64_t step)
 {
     return value - value % step;
 }
 
-static int64_t ahead_bytes(const struct window *window)
+static int64_t round_up(int64_t value, int64_t step)
 {
-    int64_t share = window->segment->size_bytes / AHEAD_DIVISOR;
+    return round_down(value + step - 1, step);
+}
 
-    return window->maps || share > AHEAD_BYTES ? AHEAD_BYTES : share;
+/* `high` wins where the two bounds conflict. */
+static int64_t clamp(int64_t value, int64_t low, int64_t high)
+{
+    if (value < low)
+        value = low;
+    return value > high ? high : value;
+}
+
+static int64_t small_page_bytes(void)
+{
+    return getpagesize();
+}
+
+static uint8_t *address_of(const struct window *window, int64_t position)
+{
+    return window->at + (position - window->begin);
+}
+
+uint8_t *window_place(const struct log *log, int64_t position, int64_t size_bytes)
+{
+    const struct window *window = log->window;
+
+    if (window == NULL || window->kind == WINDOW_ALLOCATED || window->segment != log_active(log) ||
+        position + size_bytes + small_page_bytes() >
+            atomic_load_explicit(&window->ready_to, memory_order_acquire))
+        return NULL;
+    return address_of(window, position);
 }
 
 /* ---- on a worker ---- */
 
-static bool allocate_ahead(struct window *window)
+/* The start of the page in which the log ends. */
+static int64_t tail_page(const struct window *window)
 {
-    int64_t tail = window->segment->size_bytes;
-    int64_t from = window->to > tail ? window->to : tail;
-    int64_t to = round_down(tail + ahead_bytes(window), ROOM_BYTES);
-
-    if (to > window->length)
-        to = window->length;
-    if (to > from && window->log->env.files->fallocate(window->segment->fd, 0, from, to - from) != 0)
-        return false;
-    atomic_store_explicit(&window->to, to, memory_order_release);
-    return true;
+    return round_down(window->segment->size_bytes, window->page_bytes);
 }
 
-static bool map_window(struct window *window)
+/* Allocating again would hide that another process has truncated the file. */
+static bool file_is_whole(const struct window *window)
 {
     struct log *log = window->log;
     int64_t tail = window->segment->size_bytes;
+    struct stat info;
 
-    window->at = log->env.files->map(window->segment->fd, 0, (size_t)window->length);
+    if (fstat(window->segment->fd, &info) != 0)
+        return false;
+    if (info.st_size >= tail && info.st_size >= window->allocated_to)
+        return true;
+    if (log->cuts == window->cuts)
+        log_fail(log, "append (another process has truncated the segment)", PST_IO);
+    return false;
+}
+
+static int64_t affordable_bytes(const struct window *window)
+{
+    int64_t ahead = window->plan.ahead_bytes;
+    int64_t total_bytes, free_bytes;
+
+    if (ahead <= SPACE_CHECK_BYTES || window->log->dir == NULL ||
+        log_dir_space(window->log->dir, &total_bytes, &free_bytes) != PST_OK)
+        return ahead;
+    return free_bytes / SPACE_DIVISOR < ahead ? free_bytes / SPACE_DIVISOR : ahead;
+}
+
+/* A small window is allocated twice as far as it is populated: that halves the calls and the extents. */
+static bool allocate_to(struct window *window, int64_t target, int64_t ahead_bytes)
+{
+    int64_t from =
+        clamp(window->allocated_to, round_down(window->segment->size_bytes, small_page_bytes()), INT64_MAX);
+
+    if (target <= from)
+        return true;
+    if (window->kind == WINDOW_SMALL_PAGES)
+        target = clamp(round_down(target + ahead_bytes, window->page_bytes), target, window->end);
+    if (window->log->env.files->fallocate(window->segment->fd, 0, from, target - from) != 0)
+        return false;
+    window->allocated_to = target;
+    return true;
+}
+
+static bool map_span(struct window *window)
+{
+    size_t length = (size_t)(window->end - window->begin);
+
+    window->at = window->log->env.files->map(window->segment->fd, window->begin, length);
     if (window->at == NULL)
         return false;
-    window->unmapped_to = 0;
-    window->allocated_to = round_down(tail, POPULATE_STEP_BYTES);
+    /* Without this advice a fault reads megabytes ahead.  A kernel without huge pages refuses the second. */
+    (void)madvise(window->at, length, MADV_RANDOM);
+    (void)madvise(window->at, length, window->kind == WINDOW_HUGE_PAGES ? MADV_HUGEPAGE : MADV_NOHUGEPAGE);
     return true;
 }
 
-static bool allocate_to(struct window *window, int64_t target)
+/* Read-only pages stay clean, and the first store to each takes a minor fault.  Before Linux 5.14 both calls
+ * fail with EINVAL, and all pages are like that. */
+static bool populate(const struct window *window, int64_t from, int64_t to, bool writable)
 {
-    const struct file_ops *files = window->log->env.files;
+    uint8_t *at = address_of(window, from);
+    size_t length = (size_t)(to - from);
+    int result;
 
-    while (window->allocated_to < target) {
-        int64_t step = window->length - window->allocated_to;
-
-        if (step > ALLOCATE_STEP_BYTES)
-            step = ALLOCATE_STEP_BYTES;
-        if (files->fallocate(window->segment->fd, 0, window->allocated_to, step) != 0)
-            return false;
-        window->allocated_to += step;
-    }
-    return true;
+    if (to <= from)
+        return true;
+    result =
+        writable ? window->log->env.files->populate(at, length) : madvise(at, length, MADV_POPULATE_READ);
+    return result >= 0 || (errno == EINVAL && madvise(at, length, MADV_WILLNEED) == 0);
 }
 
-static bool populate_ahead(struct window *window)
+/* In steps, so that appends can use the first pages early, and no step holds the process's mmap lock long. */
+static bool populate_to(struct window *window, int64_t target, int64_t writable_target)
 {
-    int64_t tail = window->segment->size_bytes;
-    int64_t to = window->to;
-    int64_t target;
+    for (int64_t to = window->ready_to; to < target;) {
+        int64_t tail = tail_page(window);
+        int64_t from = clamp(to, tail, target);
+        int64_t writable_from = clamp(window->writable_to, tail, target);
+        int64_t writable_to;
 
-    if (to < tail) { /* not started, or the tail was written past it */
-        to = round_down(tail, POPULATE_STEP_BYTES);
-        atomic_store_explicit(&window->from, to, memory_order_release);
-    }
-    target = round_down(tail, POPULATE_STEP_BYTES) + AHEAD_BYTES;
-    if (target > window->length)
-        target = window->length;
-    while (to < target) {
-        int64_t step = target - to < POPULATE_STEP_BYTES ? target - to : POPULATE_STEP_BYTES;
-        int faults = -1;
-
-        if (allocate_to(window, to + step))
-            faults = window->log->env.files->populate(window->at + to, (size_t)step);
-        if (window->segment->size_bytes > to)
-            window->judged_from = to + 2 * POPULATE_STEP_BYTES;
-        if (faults < 0 || (faults > STEP_FAULTS_MAX && to >= window->judged_from))
+        to = clamp(from + HUGE_PAGE_BYTES, from, target);
+        writable_to = clamp(writable_target, writable_from, to);
+        if (window->kind == WINDOW_SMALL_PAGES) /* one call brings all pages into the cache */
+            (void)madvise(address_of(window, from), (size_t)(to - from), MADV_WILLNEED);
+        if (!populate(window, writable_from, writable_to, true) ||
+            !populate(window, clamp(writable_to, from, to), to, false))
             return false;
-        to += step;
-        if (to > window->judged_from || to == target)
-            atomic_store_explicit(&window->to, to, memory_order_release);
+        window->writable_to = writable_to;
+        atomic_store_explicit(&window->ready_to, to, memory_order_release);
     }
     return true;
 }
 
-/* A mapping that outlives the writeback of its pages costs a fault per 4 KB: nothing is kept before the tail.
- * What is let go starts its way to the disk at once, so that it does not pile up for one long stall. */
+/* Writeback has to write-protect every page that is still mapped, and such pages count as resident. */
 static void unmap_published(struct window *window)
 {
-    const struct file_ops *files = window->log->env.files;
-    int64_t end = round_down(window->segment->size_bytes, POPULATE_STEP_BYTES);
+    int64_t to = clamp(tail_page(window), window->unmapped_to, window->end);
 
-    if (end <= window->unmapped_to)
-        return;
-    files->unmap(window->at + window->unmapped_to, (size_t)(end - window->unmapped_to));
-    files->sync_range(window->segment->fd, window->unmapped_to, end - window->unmapped_to);
-    window->unmapped_to = end;
+    if (to - window->unmapped_to >= UNMAP_BYTES_MIN &&
+        window->log->env.files->unmap(address_of(window, window->unmapped_to),
+                                      (size_t)(to - window->unmapped_to)) == 0)
+        window->unmapped_to = to;
 }
 
-static void extend(struct worker_job *job)
+static bool prepare_ahead(struct window *window)
+{
+    int64_t ahead = affordable_bytes(window);
+    int64_t tail = window->segment->size_bytes;
+    int64_t target = clamp(round_down(tail + ahead, window->page_bytes), 0, window->end);
+    int64_t writable_target = round_down(tail + window->plan.dirty_bytes, window->page_bytes);
+
+    if (!file_is_whole(window) || !allocate_to(window, target, ahead))
+        return false;
+    window->extend_at = target - clamp(target - tail, 0, ahead) / 2;
+    if (ahead < window->plan.ahead_bytes && target <= tail) /* the disk is nearly full */
+        return false;
+    if (window->kind == WINDOW_ALLOCATED) {
+        atomic_store_explicit(&window->ready_to, target, memory_order_release);
+        return true;
+    }
+    if ((window->at == NULL && !map_span(window)) || !populate_to(window, target, writable_target))
+        return false;
+    unmap_published(window);
+    return true;
+}
+
+static void extend_job(struct worker_job *job)
 {
     struct window *window = CONTAINER_OF(job, struct window, job);
     struct log *log = window->log;
 
-    if (!window->maps)
-        atomic_store(&window->failed, !allocate_ahead(window));
-    else if ((window->at == NULL && !map_window(window)) || !populate_ahead(window))
-        atomic_store(&window->failed, true);
-    else
-        unmap_published(window);
+    window->failed = !prepare_ahead(window);
     atomic_store_explicit(&window->busy, false, memory_order_release);
     log_job_ended(log);
 }
@@ -193,11 +235,10 @@ void window_close(struct window *window)
 {
     if (window == NULL)
         return;
-    if (window->at != NULL && window->unmapped_to < window->length)
-        window->log->env.files->unmap(window->at + window->unmapped_to,
-                                      (size_t)(window->length - window->unmapped_to));
-    if (window->maps)
-        atomic_fetch_sub(&windows_bytes, AHEAD_BYTES);
+    if (window->at != NULL && window->unmapped_to < window->end)
+        window->log->env.files->unmap(address_of(window, window->unmapped_to),
+                                      (size_t)(window->end - window->unmapped_to));
+    window_budget_close(window->held_bytes);
     segment_unref(window->segment);
     free(window);
 }
@@ -211,12 +252,59 @@ static void close_job(struct worker_job *job)
     log_job_ended(log);
 }
 
+void window_await_trim(struct log *log)
+{
+    if (!atomic_load_explicit(&log->trimming, memory_order_acquire))
+        return;
+    pthread_mutex_lock(&log->trim_lock);
+    pthread_mutex_unlock(&log->trim_lock);
+}
+
+/* Cuts the active segment to its last batch.  The append_lock is not held across the system call; appends go
+ * to a worker meanwhile (log_append_blocks) and wait there.  A truncation or a pause cuts the file itself. */
+static void trim_active(struct log *log)
+{
+    struct segment *segment;
+    enum pst_status status;
+    int64_t size_bytes;
+
+    pthread_mutex_lock(&log->append_lock);
+    log->window_closing = false;
+    segment = log_active(log);
+    if (log->cutting || log->paused || log->deleted || log_is_offline(log) || segment->fd < 0) {
+        pthread_mutex_unlock(&log->append_lock);
+        return;
+    }
+    segment_ref(segment);
+    size_bytes = segment->size_bytes;
+    pthread_mutex_lock(&log->trim_lock);
+    atomic_store(&log->trimming, true);
+    pthread_mutex_unlock(&log->append_lock);
+    status = segment_trim_unsynced(segment, size_bytes);
+    atomic_store(&log->trimming, false);
+    pthread_mutex_unlock(&log->trim_lock);
+    segment_unref(segment);
+    if (status == PST_IO)
+        log_fail(log, "cutting a segment to its last batch", status);
+}
+
+static void close_and_trim_job(struct worker_job *job)
+{
+    struct window *window = CONTAINER_OF(job, struct window, job);
+    struct log *log = window->log;
+
+    window_close(window);
+    trim_active(log);
+    log_job_ended(log);
+}
+
 /* ---- under the append lock ---- */
 
 static void submit_window(struct window *window, void (*run)(struct worker_job *job))
 {
     struct log *log = window->log;
 
+    atomic_store(&window->busy, true);
     window->job = (struct worker_job){.run = run, .lane = log->lane};
     log_job_started(log);
     workers_submit(log->env.workers, &window->job);
@@ -231,99 +319,138 @@ struct window *window_take(struct log *log)
     return window;
 }
 
-static bool wants_mapping(const struct log *log)
+static struct window_plan plan_window(const struct log *log)
 {
-    return log->hot && log->env.map_landing && log->config.flush_messages == INT64_MAX &&
-           (log->dir == NULL || log_dir_can_map(log->dir));
+    const struct window *window = log->window;
+    bool can_map = log->dir == NULL || (log_dir_can_map(log->dir) && !log_dir_is_full(log->dir));
+
+    return append_rate_plan(&log->rate, &log->env, &log->config, can_map && !log_is_offline(log),
+                            window == NULL ? WINDOW_NONE : window->kind,
+                            window_budget_share(window == NULL ? 0 : window->held_bytes));
 }
 
-static bool wants_allocation(const struct log *log)
+/* With the page that window_place keeps after the last batch. */
+static int64_t segment_end(const struct log *log)
 {
-    return !wants_mapping(log) && window_wants_room(log) && log_active(log)->size_bytes >= ALLOCATED_FROM;
+    return round_up(log->config.segment_bytes, small_page_bytes()) + small_page_bytes();
 }
 
-static bool is_useless(const struct window *window)
+/* NULL: the budget or the memory is used up, or the segment is full. */
+static struct window *new_window(struct log *log, const struct window_plan *plan)
 {
-    const struct log *log = window->log;
-
-    return window->failed || !(window->maps ? wants_mapping(log) : wants_allocation(log)) ||
-           window->segment != log_active(log); /* truncated */
-}
-
-static bool claim_mapping(void)
-{
-    if (atomic_fetch_add(&windows_bytes, AHEAD_BYTES) + AHEAD_BYTES <= WINDOWS_BYTES_MAX)
-        return true;
-    atomic_fetch_sub(&windows_bytes, AHEAD_BYTES);
-    return false;
-}
-
-static void open_window(struct log *log, bool maps)
-{
+    struct segment *segment = log_active(log);
     struct window *window;
 
-    if (maps && !claim_mapping())
-        return;
+    if (plan->kind == WINDOW_NONE || segment->size_bytes >= log->config.segment_bytes ||
+        !window_budget_open(plan->ahead_bytes))
+        return NULL;
     window = calloc(1, sizeof *window);
     if (window == NULL) {
-        atomic_fetch_sub(&windows_bytes, maps ? AHEAD_BYTES : 0);
+        window_budget_close(plan->ahead_bytes);
+        return NULL;
+    }
+    segment_ref(segment);
+    window->log = log;
+    window->segment = segment;
+    window->kind = plan->kind;
+    window->plan = *plan;
+    window->held_bytes = plan->ahead_bytes;
+    window->cuts = log->cuts;
+    window->page_bytes = plan->kind == WINDOW_SMALL_PAGES ? small_page_bytes() : HUGE_PAGE_BYTES;
+    window->begin = window->unmapped_to = tail_page(window);
+    window->end = clamp(window->begin + round_up(SPAN_WINDOWS * plan->ahead_bytes, window->page_bytes), 0,
+                        segment_end(log));
+    return window;
+}
+
+/* No window opens until the file has been cut. */
+static void give_back(struct log *log)
+{
+    log->window_closing = true;
+    submit_window(window_take(log), close_and_trim_job);
+}
+
+/* The new window takes over the blocks and pages that the old one has prepared. */
+static void replace_window(struct log *log, const struct window_plan *plan)
+{
+    struct window *next = new_window(log, plan);
+
+    if (next == NULL) {
+        give_back(log);
         return;
     }
-    window->maps = maps;
-    window->log = log;
-    window->segment = log_active(log);
-    segment_ref(window->segment);
-    window->length = round_down(log->config.segment_bytes + POPULATE_STEP_BYTES - 1, POPULATE_STEP_BYTES);
-    atomic_store(&window->busy, true);
-    log->window = window;
-    submit_window(window, extend);
+    submit_window(log->window, close_job);
+    log->window = next;
+    submit_window(next, extend_job);
 }
 
-static void measure_rate(struct log *log, int64_t now_us)
+static void extend_window(struct window *window, const struct window_plan *plan)
 {
-    int64_t elapsed_us = now_us - log->rate_since_us;
-    int64_t divisor = log->busy ? COLD_DIVISOR : 1;
+    int64_t held_bytes = clamp(window->ready_to - window->segment->size_bytes, plan->ahead_bytes, INT64_MAX);
 
-    log->busy = log->rate_bytes >= HOT_BYTES_PER_S / divisor * elapsed_us / 1000000 ||
-                log->rate_appends >= HOT_APPENDS_PER_S / divisor * elapsed_us / 1000000;
-    log->hot =
-        log->busy && log->rate_bytes <= log->rate_appends * log->env.mapped_batch_max * (log->hot ? 2 : 1);
-    log->rate_since_us = now_us;
-    log->rate_bytes = 0;
-    log->rate_appends = 0;
+    if (window_budget_resize(window->held_bytes, held_bytes)) {
+        window->held_bytes = held_bytes;
+        window->plan = *plan;
+    }
+    submit_window(window, extend_job);
 }
 
-/* Gives it up, off-loop; not while its job is under way. */
-static void drop_window(struct log *log, int64_t now_us)
+static bool is_unwanted(const struct window *window, const struct window_plan *plan)
 {
-    if (atomic_load_explicit(&log->window->busy, memory_order_acquire))
-        return;
-    if (log->window->failed)
+    return window->failed || window->segment != log_active(window->log) /* truncated */ ||
+           plan->kind == WINDOW_NONE ||
+           (plan->kind == WINDOW_SMALL_PAGES && window->kind != WINDOW_SMALL_PAGES) ||
+           window->ready_to - window->segment->size_bytes > OVERSIZE_FACTOR * plan->ahead_bytes;
+}
+
+static bool is_running_out(const struct window *window)
+{
+    return window->segment->size_bytes >= window->extend_at && window->ready_to < segment_end(window->log);
+}
+
+/* No job of the window is under way. */
+static void review_window(struct log *log, int64_t now_us)
+{
+    struct window *window = log->window;
+    struct window_plan plan = plan_window(log);
+
+    if (window->failed)
         log->window_refused_until_us = now_us + REFUSED_PAUSE_US;
-    submit_window(window_take(log), close_job);
+    if (is_unwanted(window, &plan) || append_rate_is_quiet(&log->rate, now_us))
+        give_back(log);
+    else if (is_running_out(window) && (plan.kind != window->kind || window->ready_to >= window->end))
+        replace_window(log, &plan);
+    else if (is_running_out(window))
+        extend_window(window, &plan);
+}
+
+static bool is_busy(const struct window *window)
+{
+    return atomic_load_explicit(&window->busy, memory_order_acquire);
 }
 
 void window_note(struct log *log, int64_t size_bytes, unsigned batches)
 {
     struct window *window = log->window;
     int64_t now_us = clock_monotonic_us(log->env.clock);
+    int64_t records = clamp(log->end_offset - log->rate_end_offset, batches, size_bytes);
+    bool new_second;
 
-    log->rate_bytes += size_bytes;
-    log->rate_appends += batches;
-    if (now_us - log->rate_since_us >= RATE_PERIOD_US)
-        measure_rate(log, now_us);
-    else if (log->rate_bytes >= HOT_BYTES_PER_S * RATE_PERIOD_US / 1000000)
-        log->busy = true; /* whatever the rest of the period brings */
-    if (window == NULL) {
-        if (now_us >= log->window_refused_until_us && (wants_mapping(log) || wants_allocation(log)))
-            open_window(log, wants_mapping(log));
-    } else if (is_useless(window)) {
-        drop_window(log, now_us);
-    } else if (window->to < window->length &&
-               window->to - window->segment->size_bytes < ahead_bytes(window) / 2 &&
-               !atomic_load_explicit(&window->busy, memory_order_acquire)) {
-        atomic_store(&window->busy, true);
-        submit_window(window, extend);
+    if (batches == 0)
+        return;
+    new_second = append_rate_advance(&log->rate, now_us);
+    append_rate_note(&log->rate, now_us, size_bytes, batches, records);
+    log->rate_end_offset = log->end_offset;
+    if (window == NULL && !log->window_closing && now_us >= log->window_refused_until_us) {
+        struct window_plan plan = plan_window(log);
+
+        log->window = new_window(log, &plan);
+        if (log->window != NULL)
+            submit_window(log->window, extend_job);
+    } else if (window != NULL && !is_busy(window) &&
+               (new_second || window->failed || window->segment != log_active(log) ||
+                window->segment->size_bytes >= window->extend_at)) {
+        review_window(log, now_us);
     }
 }
 
@@ -331,10 +458,8 @@ void window_tick(struct log *log)
 {
     int64_t now_us = clock_monotonic_us(log->env.clock);
 
-    if (log->window == NULL)
+    if (log->window == NULL || is_busy(log->window) || log->cutting)
         return;
-    if (now_us - log->rate_since_us >= RATE_PERIOD_US)
-        measure_rate(log, now_us);
-    if (is_useless(log->window))
-        drop_window(log, now_us);
+    append_rate_advance(&log->rate, now_us);
+    review_window(log, now_us);
 }

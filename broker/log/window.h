@@ -1,42 +1,35 @@
-/* The prepared tail of a busy log.  That of a hot one is mapped: batches are copied there instead of written.
+/* The window of a log: the part of its active segment just beyond the end, which a worker has allocated,
+ * mapped and populated.  An append that fits is copied into it; any other is written with pwritev.  Both
+ * leave the same bytes.  append_rate.h chooses the size, and window_budget.h limits it.
  *
- * A mapped write is cheaper than write(2) only on pages somebody has prefaulted, and a store into a page that
- * faults may kill the process when the disk is full.  So a worker allocates and populates ahead of the tail,
- * and only what it has reported is ever stored to; whatever lies outside is written.  Both leave the same
- * bytes.
+ * Only blocks that the worker has allocated are stored to, so a full disk causes no fault in the mapping.
  *
- * That of a log whose batches are written is allocated only: the file system then has no need to reserve room
- * for each block of each write.
- *
- * Threads: every function but window_close is called under the log's append_lock; the job runs on a worker in
- * the log's lane.  A log that is not busy has no window. */
+ * Threads: the caller holds the log's append_lock, except where a function says otherwise.  The jobs run on a
+ * worker in the log's lane. */
 #ifndef PENSTOCK_BROKER_LOG_WINDOW_H
 #define PENSTOCK_BROKER_LOG_WINDOW_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* The kernel keeps what one write makes longer in pages of that size, and each costs it about the same:
- * writes of 16 KB are half as dear into pages of 128 KB that are there already. */
-#define ROOM_BYTES (INT64_C(128) << 10)
-
 struct log;
 struct window;
 
-/* Whether zeros after the end make the next writes cheaper.  Not for what is slow, which would keep them for
- * long, nor for what is synced with each append, zeros and all. */
-bool window_wants_room(const struct log *log);
-/* Populated memory for exactly this place of the active segment; NULL: use a write. */
+/* The mapped memory for this range of the active segment, to be accessed through common/mapped_copy.h only.
+ * The page after the range is mapped too, for mapped_file_reaches.  NULL: use a write. */
 uint8_t *window_place(const struct log *log, int64_t position, int64_t size_bytes);
-/* So many batches were published: measures the rate; opens, extends or gives up the window,
- * off-loop. */
+/* Returns once no worker is cutting the active segment to its end.  A write must call it first, under the
+ * append_lock; a thread that may block also calls it before it takes that lock. */
+void window_await_trim(struct log *log);
+/* Counts published batches, and has a worker open, extend or close the window. */
 void window_note(struct log *log, int64_t size_bytes, unsigned batches);
-/* Without an append: gives up the window of a log that has gone quiet. */
+/* To be called about once a second.  A log that has gone quiet loses its window, and a worker cuts its file
+ * to the last batch. */
 void window_tick(struct log *log);
-/* Takes the window from the log: nothing lands there any more.  NULL when there is none.  The caller closes
- * it on a worker of the log's lane, or where no job of the log is under way. */
+/* Takes the window from the log; NULL when there is none.  The caller closes it on a worker of the log's
+ * lane, or where no job of the log is under way. */
 struct window *window_take(struct log *log);
-/* Unmaps and frees; NULL is fine.  Blocks.  What was allocated beyond the end stays for segment_trim. */
+/* Unmaps and frees; NULL is fine.  Blocks; needs no lock.  Blocks beyond the end stay for segment_trim. */
 void window_close(struct window *window);
 
 #endif

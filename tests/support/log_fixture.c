@@ -20,12 +20,12 @@ struct failing failing;
 static ssize_t failing_pwritev(int fd, const struct iovec *iov, int count, off_t offset)
 {
     struct iovec part = {iov[0].iov_base, (size_t)failing.pwritev_partial_bytes};
+    int64_t end = offset;
 
     failing.pwritev_calls++;
-    failing.written_to = offset;
     for (int i = 0; i < count; i++)
-        failing.written_to += (int64_t)iov[i].iov_len;
-    if (failing.disk_end != 0 && failing.written_to > failing.disk_end) {
+        end += (int64_t)iov[i].iov_len;
+    if (failing.disk_end != 0 && end > failing.disk_end) {
         errno = ENOSPC;
         return -1;
     }
@@ -59,17 +59,15 @@ static int failing_fallocate(int fd, int mode, off_t offset, off_t length)
 static void *failing_map(int fd, off_t offset, size_t length)
 {
     failing.map_calls++;
-    failing.mapped_at = posix_files.map(fd, offset, length);
-    return failing.mapped_at;
+    return posix_files.map(fd, offset, length);
 }
 
-/* As Linux: written pages are in small folios, and so is what is read ahead with them. */
 static int failing_populate(void *at, size_t length)
 {
-    bool written = (uint8_t *)at - (uint8_t *)failing.mapped_at < failing.written_to + (int64_t)length;
-
-    if (failing.populate_errno == 0)
-        return posix_files.populate(at, length) < 0 ? -1 : written ? 512 : failing.populate_faults;
+    if (failing.populate_errno == 0) {
+        failing.populated_bytes += (int64_t)length;
+        return posix_files.populate(at, length);
+    }
     errno = failing.populate_errno;
     return -1;
 }
@@ -110,10 +108,9 @@ static void failing_reset(void)
     failing.fdatasync_errno = 0;
     failing.fallocate_errno = 0;
     failing.populate_errno = 0;
-    failing.populate_faults = 1;
+    failing.populated_bytes = 0;
     failing.fdatasync_calls = 0;
     failing.map_calls = 0;
-    failing.written_to = 0;
     failing.pwritev_calls = 0;
 }
 

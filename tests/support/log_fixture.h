@@ -70,11 +70,9 @@ struct failing {
     _Atomic int fdatasync_errno;
     _Atomic int fallocate_errno;
     _Atomic int populate_errno;
-    _Atomic int populate_faults; /* how many it says it took; 1: large folios */
+    _Atomic int64_t populated_bytes; /* writable */
     _Atomic int fdatasync_calls;
     _Atomic int map_calls;
-    void *_Atomic mapped_at;    /* by the last of them */
-    _Atomic int64_t written_to; /* the end of the last pwritev */
     _Atomic int pwritev_calls;
 };
 extern struct failing failing;

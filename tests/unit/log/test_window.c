@@ -1,9 +1,13 @@
-/* The two landings of an append: written, and mapped. */
+/* Appends through the window of a log: when it is mapped, how large it is, and when it is given back. */
+#include "broker/log/landing.h"
 #include "broker/log/log_internal.h"
+#include "broker/log/window_budget.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/temp_dir.h"
 
 #include <errno.h>
+#include <limits.h>
+#include <semaphore.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -33,19 +38,58 @@ static bool is_mapped(struct log_fixture *fixture, uint32_t size)
     return mapped;
 }
 
-/* Appends above the rate that makes a log hot, then waits for its window.  False: none came. */
+/* Appends a few megabytes and waits for the window.  False: none came. */
 static bool heat(struct log_fixture *fixture)
 {
-    for (int i = 1; i < HEAT_APPENDS; i++)
+    for (int i = 0; i < HEAT_APPENDS; i++) {
         log_fixture_append(fixture, &middling);
-    manual_clock_advance_ms(&fixture->clock, 300);
-    log_fixture_append(fixture, &middling);
-    for (int i = 0; i < 20000; i++) {
-        if (is_mapped(fixture, 900000))
-            return true;
-        usleep(100);
+        workers_drain(fixture->workers);
     }
-    return false;
+    return is_mapped(fixture, 900000);
+}
+
+static void init_mapped(struct log_fixture *fixture)
+{
+    log_fixture_init(fixture);
+    fixture->env.map_landing = true;
+    window_budget_set(window_budget_for(65530, UINT64_C(8) << 30));
+}
+
+static void pass_time(struct log_fixture *fixture, int64_t ms)
+{
+    manual_clock_advance_ms(&fixture->clock, ms);
+    log_tick(fixture->log);
+    workers_drain(fixture->workers);
+}
+
+/* Appends `count` batches, `apart_ms` from each other, and returns how many of them were mapped. */
+static int append_paced(struct log_fixture *fixture, const struct batch_spec *spec, int count,
+                        int64_t apart_ms)
+{
+    int mapped = 0;
+
+    for (int i = 0; i < count; i++) {
+        pass_time(fixture, apart_ms);
+        log_fixture_append(fixture, spec);
+        mapped += log_is_mapped(fixture->log);
+        workers_drain(fixture->workers);
+    }
+    return mapped;
+}
+
+/* How much longer the active segment's file is than its batches. */
+static int64_t bytes_ahead(const struct log_fixture *fixture)
+{
+    const struct segment *active = log_active(fixture->log);
+    struct stat info;
+
+    assert_int_equal(stat(active->path, &info), 0);
+    return info.st_size - active->size_bytes;
+}
+
+static void expect_all_records(struct log_fixture *fixture)
+{
+    assert_int_equal(log_fixture_read_all(fixture), log_offsets(fixture->log).end);
 }
 
 /* *landed counts those that were copied into the mapped tail. */
@@ -82,6 +126,8 @@ static void both_landings_mixed_leave_the_bytes_of_written_ones_alone(void **sta
         struct log_append by_write = log_fixture_append_bytes(&written, bytes, size);
         struct log_append append = land(&mapped, bytes, size, &landed);
 
+        if (i % 4 == 0) /* the others race with the window's jobs */
+            workers_drain(mapped.workers);
         assert_int_equal(append.outcome, APPEND_OK);
         assert_int_equal(append.base_offset, by_write.base_offset);
         if (i % 13 == 0) { /* a refused one: bad CRC */
@@ -138,64 +184,293 @@ static void a_kill_with_a_mapped_tail_leaves_a_log_that_recovers(void **state)
     log_fixture_free(&fixture);
 }
 
-static void a_quiet_log_gives_its_window_up(void **state)
+static void a_slow_log_is_mapped_from_its_third_append_on(void **state)
 {
-    struct log_fixture fixture;
-    bool mapped = true;
+    static const int64_t apart_ms[] = {1, 50, 1000, 20000};
 
     (void)state;
-    log_fixture_init(&fixture);
-    fixture.env.map_landing = true;
-    log_fixture_open(&fixture, true, 0);
-    assert_true(heat(&fixture));
-    for (int i = 0; i < 20000 && mapped; i++) {
-        manual_clock_advance_ms(&fixture.clock, 1000);
-        log_tick(fixture.log);
-        mapped = is_mapped(&fixture, 1000);
-        usleep(100);
+    for (size_t i = 0; i < sizeof apart_ms / sizeof apart_ms[0]; i++) {
+        uint64_t mapped_before = landing_total_bytes(LANDING_MMAP);
+        uint64_t written_before = landing_total_bytes(LANDING_WRITE);
+        struct log_fixture fixture;
+        int64_t batch_bytes;
+
+        init_mapped(&fixture);
+        log_fixture_open(&fixture, true, 0);
+        assert_int_equal(append_paced(&fixture, &small, 200, apart_ms[i]), 198);
+        batch_bytes = log_active(fixture.log)->size_bytes / 200;
+        assert_int_equal(failing.pwritev_calls, 2);
+        assert_int_equal(landing_total_bytes(LANDING_MMAP) - mapped_before, 198 * batch_bytes);
+        assert_int_equal(landing_total_bytes(LANDING_WRITE) - written_before, 2 * batch_bytes);
+        if (apart_ms[i] >= 50)
+            assert_in_range(bytes_ahead(&fixture), 1, 4 * WINDOW_BYTES_MIN);
+        if (apart_ms[i] >= 1000) /* writeback would find zeros in dirty pages */
+            assert_true(failing.populated_bytes <= 200 * batch_bytes);
+        expect_all_records(&fixture);
+        log_fixture_free(&fixture);
     }
-    assert_false(mapped);
-    log_fixture_append(&fixture, &large);
-    assert_int_equal(log_fixture_read_all(&fixture), log_offsets(fixture.log).end);
+}
+
+static void a_mapping_is_replaced_at_the_end_of_its_span_and_of_a_segment(void **state)
+{
+    static const struct batch_spec spec = {.count = 4, .value_bytes = 1500, .timestamp_ms = FIXTURE_NOW_MS};
+    struct log_fixture fixture;
+
+    (void)state;
+    init_mapped(&fixture);
+    fixture.config.segment_bytes = 5 << 20;
+    log_fixture_open(&fixture, true, 0);
+    assert_int_equal(append_paced(&fixture, &spec, 1000, 2000),
+                     997); /* not the first of the second segment */
+    assert_int_equal(fixture.log->segment_count, 2);
+    assert_int_equal(failing.map_calls, 3);
+    assert_int_equal(window_budget_used().windows, 1);
+    expect_all_records(&fixture);
+    log_fixture_free(&fixture);
+    assert_int_equal(window_budget_used().windows, 0);
+    assert_int_equal(window_budget_used().bytes, 0);
+}
+
+static void the_window_grows_and_shrinks_with_the_rate(void **state)
+{
+    struct log_fixture fixture;
+
+    (void)state;
+    init_mapped(&fixture);
+    log_fixture_open(&fixture, true, 0);
+    assert_int_equal(append_paced(&fixture, &middling, 300, 1), 298);
+    assert_in_range(bytes_ahead(&fixture), HUGE_PAGE_BYTES, WINDOW_BYTES_MAX);
+    assert_in_range(append_paced(&fixture, &small, 150, 1000), 140, 150);
+    assert_in_range(bytes_ahead(&fixture), 1, 8 * WINDOW_BYTES_MIN);
+    expect_all_records(&fixture);
     log_fixture_free(&fixture);
 }
 
-static void nothing_is_mapped_where_it_must_not_be(void **state)
+static void a_quiet_log_gives_back_its_window_and_is_cut_to_its_last_batch(void **state)
 {
-    static const char *const why[] = {"switched off",     "a durable topic", "fallocate refused",
-                                      "populate refused", "folios of 4 KB",  "large batches"};
+    struct log_fixture fixture;
 
     (void)state;
-    for (int i = 0; i < 6; i++) {
-        struct log_fixture fixture;
+    init_mapped(&fixture);
+    log_fixture_open(&fixture, true, 0);
+    assert_int_equal(append_paced(&fixture, &small, 10, 10), 8);
+    pass_time(&fixture, 4000);
+    assert_true(bytes_ahead(&fixture) > 0);
+    pass_time(&fixture, 1000);
+    assert_int_equal(bytes_ahead(&fixture), 0);
+    assert_int_equal(window_budget_used().windows, 0);
+    assert_false(log_is_mapped(fixture.log));
+    assert_int_equal(append_paced(&fixture, &small, 10, 10), 9);
+    expect_all_records(&fixture);
+    log_fixture_free(&fixture);
+}
 
-        log_fixture_init(&fixture);
-        fixture.env.map_landing = i != 0;
-        if (i == 1)
-            fixture.config.flush_messages = 1;
-        if (i == 2)
-            failing.fallocate_errno = EOPNOTSUPP;
-        if (i == 3)
-            failing.populate_errno = EFAULT;
-        if (i == 4)
-            failing.populate_faults = 512;
+static sem_t trim_began, trim_may_end;
+
+static int slow_ftruncate(int fd, off_t length)
+{
+    sem_post(&trim_began);
+    sem_wait(&trim_may_end);
+    return ftruncate(fd, length);
+}
+
+static ssize_t pwritev_that_ends_the_trim(int fd, const struct iovec *parts, int count, off_t offset)
+{
+    ssize_t written = pwritev(fd, parts, count, offset);
+
+    sem_post(&trim_may_end);
+    return written;
+}
+
+static void *append_small(void *fixture)
+{
+    log_fixture_append(fixture, &small);
+    return NULL;
+}
+
+static void an_append_during_the_cut_is_not_cut_off(void **state)
+{
+    struct file_ops files = failing_files;
+    struct log_fixture fixture;
+    pthread_t appender;
+
+    (void)state;
+    init_mapped(&fixture);
+    sem_init(&trim_began, 0, 0);
+    sem_init(&trim_may_end, 0, 0);
+    fixture.env.files = &files;
+    log_fixture_open(&fixture, true, 0);
+    append_paced(&fixture, &small, 10, 10);
+    files.ftruncate = slow_ftruncate;
+    files.pwritev = pwritev_that_ends_the_trim;
+    manual_clock_advance_ms(&fixture.clock, 5000);
+    log_tick(fixture.log);
+    sem_wait(&trim_began);
+    assert_true(log_append_blocks(fixture.log, COMPRESS_NONE));
+    assert_int_equal(pthread_create(&appender, NULL, append_small, &fixture), 0);
+    usleep(
+        100000); /* an append that does not wait gets ahead of the cut; a correct one passes without this */
+    sem_post(&trim_may_end);
+    pthread_join(appender, NULL);
+    workers_drain(fixture.workers);
+    files = failing_files;
+    assert_false(log_append_blocks(fixture.log, COMPRESS_NONE));
+    assert_int_equal(log_fixture_read_all(&fixture), 11 * small.count);
+    log_fixture_free(&fixture);
+}
+
+static void the_exceptions_are_written_unless_the_mode_is_mmap(void **state)
+{
+    static const struct {
+        const struct batch_spec *spec;
+        int64_t flush_messages;
+        int64_t apart_ms;
+    } cases[] = {{&large, INT64_MAX, 1000}, {&small, 1, 10}, {&small, INT64_MAX, 45000}};
+
+    (void)state;
+    for (size_t i = 0; i < 2 * sizeof cases / sizeof cases[0]; i++) {
+        struct log_fixture fixture;
+        int mapped;
+
+        init_mapped(&fixture);
+        fixture.env.map_always = i % 2 == 1;
+        fixture.config.flush_messages = cases[i / 2].flush_messages;
         log_fixture_open(&fixture, true, 0);
-        for (int k = 0; k < 12; k++) {
-            for (int n = 0; n < 12; n++)
-                log_fixture_append(&fixture, i == 5 ? &large : &middling);
-            manual_clock_advance_ms(&fixture.clock, 60);
-            usleep(1000);
-            if (is_mapped(&fixture, 1000))
-                fail_msg("mapped although %s", why[i]);
-        }
-        assert_int_equal(log_fixture_read_all(&fixture), 576);
-        if (i < 2 || i == 5)
+        mapped = append_paced(&fixture, cases[i / 2].spec, 10, cases[i / 2].apart_ms);
+        if (fixture.env.map_always) {
+            assert_in_range(mapped, 8, 9);
+        } else {
             assert_int_equal(failing.map_calls, 0);
-        log_fixture_close(&fixture);
-        log_fixture_open(&fixture, true, 576);
-        assert_int_equal(log_fixture_read_all(&fixture), 576);
+            assert_int_equal(bytes_ahead(&fixture), 0);
+        }
+        expect_all_records(&fixture);
         log_fixture_free(&fixture);
     }
+}
+
+static void a_busy_written_log_is_allocated_ahead_and_never_padded(void **state)
+{
+    uint64_t written_before = landing_total_bytes(LANDING_WRITE);
+    struct log_fixture fixture;
+
+    (void)state;
+    init_mapped(&fixture);
+    fixture.env.map_landing = false;
+    log_fixture_open(&fixture, true, 0);
+    append_paced(&fixture, &middling, 50, 1);
+    assert_int_equal(bytes_ahead(&fixture), 0);
+    append_paced(&fixture, &middling, 50, 1);
+    assert_in_range(bytes_ahead(&fixture), 1, WINDOW_BYTES_MAX);
+    assert_int_equal(failing.map_calls, 0);
+    assert_int_equal(landing_total_bytes(LANDING_WRITE) - written_before,
+                     log_active(fixture.log)->size_bytes);
+    pass_time(&fixture, 5000);
+    assert_int_equal(bytes_ahead(&fixture), 0);
+    expect_all_records(&fixture);
+    log_fixture_free(&fixture);
+}
+
+static void a_refused_window_is_tried_again_later(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 2; i++) {
+        struct log_fixture fixture;
+
+        init_mapped(&fixture);
+        failing.fallocate_errno = i == 0 ? ENOSPC : 0;
+        failing.populate_errno = i == 0 ? 0 : EFAULT;
+        log_fixture_open(&fixture, true, 0);
+        assert_int_equal(append_paced(&fixture, &middling, 10, 10), 0);
+        assert_int_equal(bytes_ahead(&fixture), 0);
+        failing.fallocate_errno = failing.populate_errno = 0;
+        assert_int_equal(append_paced(&fixture, &middling, 9, 1000), 0);
+        assert_int_equal(append_paced(&fixture, &middling, 9, 1000), 8);
+        expect_all_records(&fixture);
+        log_fixture_free(&fixture);
+    }
+}
+
+static void a_kernel_that_cannot_populate_still_maps(void **state)
+{
+    struct log_fixture fixture;
+
+    (void)state;
+    init_mapped(&fixture);
+    failing.populate_errno = EINVAL;
+    log_fixture_open(&fixture, true, 0);
+    assert_int_equal(append_paced(&fixture, &middling, 20, 10), 18);
+    expect_all_records(&fixture);
+    log_fixture_free(&fixture);
+}
+
+static void windows_stay_within_the_budget(void **state)
+{
+    static const struct window_budget limits[] = {{2, 1 << 30}, {1000, 2 * WINDOW_BYTES_MIN}};
+
+    (void)state;
+    for (size_t k = 0; k < sizeof limits / sizeof limits[0]; k++) {
+        struct log_fixture fixtures[3];
+
+        for (int i = 0; i < 3; i++)
+            init_mapped(&fixtures[i]);
+        window_budget_set(limits[k]);
+        for (int i = 0; i < 3; i++) {
+            log_fixture_open(&fixtures[i], true, 0);
+            assert_int_equal(append_paced(&fixtures[i], &small, 100, 1), i < 2 ? 98 : 0);
+            assert_true(window_budget_used().bytes <= limits[k].bytes);
+        }
+        pass_time(&fixtures[0], 5000);
+        assert_int_equal(append_paced(&fixtures[2], &small, 10, 1), 9);
+        for (int i = 0; i < 3; i++)
+            log_fixture_free(&fixtures[i]);
+    }
+}
+
+static void the_budget_follows_the_machine(void **state)
+{
+    (void)state;
+    assert_int_equal(window_budget_for(65530, UINT64_C(1) << 40).windows, 16382);
+    assert_int_equal(window_budget_for(65530, UINT64_C(1) << 40).bytes, 512 << 20);
+    assert_int_equal(window_budget_for(65530, 256 << 20).bytes, 16 << 20);
+    window_budget_set((struct window_budget){16, 1 << 30});
+    for (int i = 0; i < 15; i++)
+        assert_true(window_budget_open(WINDOW_BYTES_MIN));
+    assert_false(window_budget_open(WINDOW_BYTES_MIN));
+    assert_true(window_budget_open(WINDOW_BYTES_MAX)); /* slow logs leave a place for a busy one */
+    window_budget_close(WINDOW_BYTES_MAX);
+    for (int i = 0; i < 15; i++)
+        window_budget_close(WINDOW_BYTES_MIN);
+    open_files_set_max(10);
+    assert_int_equal(window_budget_limits().windows, 5);
+    open_files_set_max(UINT_MAX);
+}
+
+static void a_log_that_is_flushed_often_has_few_dirty_pages_ahead(void **state)
+{
+    struct log_fixture fixture;
+
+    (void)state;
+    init_mapped(&fixture);
+    fixture.config.flush_ms = 1000;
+    log_fixture_open(&fixture, true, 0);
+    assert_int_equal(append_paced(&fixture, &middling, 100, 1), 98);
+    assert_true(failing.populated_bytes < log_active(fixture.log)->size_bytes);
+    log_fixture_free(&fixture);
+}
+
+static void a_truncated_log_gets_a_new_window(void **state)
+{
+    struct log_fixture fixture;
+
+    (void)state;
+    init_mapped(&fixture);
+    log_fixture_open(&fixture, true, 0);
+    append_paced(&fixture, &small, 20, 10);
+    assert_int_equal(log_truncate(fixture.log, 40), PST_OK);
+    assert_in_range(append_paced(&fixture, &small, 100, 10), 98, 99);
+    assert_false(log_is_offline(fixture.log));
+    assert_int_equal(log_fixture_read_all(&fixture), 440);
+    log_fixture_free(&fixture);
 }
 
 static void a_disk_that_fills_up_under_a_mapped_tail_refuses_and_recovers(void **state)
@@ -250,8 +525,19 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(both_landings_mixed_leave_the_bytes_of_written_ones_alone),
         cmocka_unit_test(a_kill_with_a_mapped_tail_leaves_a_log_that_recovers),
-        cmocka_unit_test(a_quiet_log_gives_its_window_up),
-        cmocka_unit_test(nothing_is_mapped_where_it_must_not_be),
+        cmocka_unit_test(a_slow_log_is_mapped_from_its_third_append_on),
+        cmocka_unit_test(a_mapping_is_replaced_at_the_end_of_its_span_and_of_a_segment),
+        cmocka_unit_test(the_window_grows_and_shrinks_with_the_rate),
+        cmocka_unit_test(a_quiet_log_gives_back_its_window_and_is_cut_to_its_last_batch),
+        cmocka_unit_test(an_append_during_the_cut_is_not_cut_off),
+        cmocka_unit_test(the_exceptions_are_written_unless_the_mode_is_mmap),
+        cmocka_unit_test(a_busy_written_log_is_allocated_ahead_and_never_padded),
+        cmocka_unit_test(a_refused_window_is_tried_again_later),
+        cmocka_unit_test(a_kernel_that_cannot_populate_still_maps),
+        cmocka_unit_test(windows_stay_within_the_budget),
+        cmocka_unit_test(the_budget_follows_the_machine),
+        cmocka_unit_test(a_log_that_is_flushed_often_has_few_dirty_pages_ahead),
+        cmocka_unit_test(a_truncated_log_gets_a_new_window),
         cmocka_unit_test(a_disk_that_fills_up_under_a_mapped_tail_refuses_and_recovers),
     };
 

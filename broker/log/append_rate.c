@@ -1,0 +1,125 @@
+#include "broker/log/append_rate.h"
+
+#define SECOND_US          INT64_C(1000000)
+#define RECENT_SECONDS     24
+#define FORGOTTEN_SECONDS  300
+
+/* Writeback writes the zeros of dirty pages ahead of the end, and the same pages again once they hold
+ * records.  So the dirty part of a window is this fraction of what is appended between two writebacks. */
+#define DIRTY_DIVISOR      8
+#define WRITEBACK_MS       30000 /* the default of vm.dirty_expire_centisecs */
+
+/* A window costs more to open and close than it saves on appends that are further apart than this. */
+#define SPORADIC_US        (30 * SECOND_US)
+#define QUIET_US_MIN       (5 * SECOND_US)
+#define QUIET_US_MAX       (60 * SECOND_US)
+#define QUIET_GAPS         3
+
+/* Every sync write-protects the page at the end, and the next store takes a page fault. */
+#define FLUSH_MESSAGES_MIN 1000
+
+#define APPENDS_AHEAD      4
+
+static int64_t larger(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
+static int64_t smaller(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+static int64_t averaged(int64_t average, int64_t value)
+{
+    return average == 0 ? value : (average * 15 + value) / 16;
+}
+
+bool append_rate_advance(struct append_rate *rate, int64_t now_us)
+{
+    int64_t seconds = (now_us - rate->second_us) / SECOND_US;
+
+    if (seconds <= 0)
+        return false;
+    rate->second_us += seconds * SECOND_US;
+    rate->previous_second_bytes = seconds == 1 ? rate->second_bytes : 0;
+    rate->second_bytes = 0;
+    if (seconds >= FORGOTTEN_SECONDS)
+        rate->recent_bytes = 0;
+    for (; seconds > 0 && rate->recent_bytes >= RECENT_SECONDS; seconds--)
+        rate->recent_bytes -= rate->recent_bytes / RECENT_SECONDS;
+    return true;
+}
+
+void append_rate_note(struct append_rate *rate, int64_t now_us, int64_t size_bytes, int64_t batches,
+                      int64_t records)
+{
+    int64_t gap_us = rate->started ? now_us - rate->last_us : INT64_MAX;
+
+    rate->sporadic = gap_us > SPORADIC_US;
+    rate->started = true;
+    rate->last_us = now_us;
+    rate->gap_us = larger(gap_us > QUIET_US_MAX ? 0 : gap_us, rate->gap_us - rate->gap_us / 8);
+    rate->second_bytes += size_bytes;
+    rate->recent_bytes += size_bytes;
+    rate->append_bytes = larger(size_bytes, rate->append_bytes - rate->append_bytes / 8);
+    rate->batch_bytes = averaged(rate->batch_bytes, size_bytes / batches);
+    rate->record_bytes = averaged(rate->record_bytes, size_bytes / records);
+}
+
+bool append_rate_is_quiet(const struct append_rate *rate, int64_t now_us)
+{
+    int64_t quiet_us = smaller(larger(QUIET_GAPS * rate->gap_us, QUIET_US_MIN), QUIET_US_MAX);
+
+    return now_us - rate->last_us >= quiet_us;
+}
+
+static int64_t bytes_per_second(const struct append_rate *rate)
+{
+    return larger(rate->second_bytes, rate->previous_second_bytes);
+}
+
+static int64_t dirty_bytes(const struct append_rate *rate, const struct log_config *config)
+{
+    int64_t per_second = bytes_per_second(rate);
+    int64_t dirty = rate->recent_bytes / DIRTY_DIVISOR;
+
+    if (per_second >= HUGE_WINDOW_BYTES_MIN) /* a load that has just begun gets huge pages at once */
+        dirty = larger(dirty, per_second);
+    if (config->flush_ms < WRITEBACK_MS) /* log_tick flushes once a second at most */
+        dirty = smaller(dirty, per_second * larger(config->flush_ms, 1000) / 1000 / DIRTY_DIVISOR);
+    if (config->flush_messages < INT32_MAX)
+        dirty = smaller(dirty, config->flush_messages * rate->record_bytes / DIRTY_DIVISOR);
+    return dirty;
+}
+
+static bool mapping_pays(const struct append_rate *rate, const struct log_env *env,
+                         const struct log_config *config, enum window_kind current)
+{
+    bool mapped = current == WINDOW_SMALL_PAGES || current == WINDOW_HUGE_PAGES;
+
+    return (mapped || !rate->sporadic) && config->flush_messages >= FLUSH_MESSAGES_MIN &&
+           rate->batch_bytes <= env->mapped_batch_max + (mapped ? env->mapped_batch_max / 4 : 0);
+}
+
+struct window_plan append_rate_plan(const struct append_rate *rate, const struct log_env *env,
+                                    const struct log_config *config, bool can_map, enum window_kind current,
+                                    int64_t allowed_bytes)
+{
+    int64_t most = smaller(allowed_bytes, WINDOW_BYTES_MAX);
+    int64_t dirty = smaller(dirty_bytes(rate, config), most);
+    bool large = current == WINDOW_HUGE_PAGES || current == WINDOW_ALLOCATED;
+    int64_t ahead;
+
+    if (!can_map || most < WINDOW_BYTES_MIN)
+        return (struct window_plan){WINDOW_NONE, 0, 0};
+    large = dirty >= (large ? HUGE_WINDOW_BYTES_MIN / 4 * 3 : HUGE_WINDOW_BYTES_MIN);
+    ahead = larger(dirty, HUGE_WINDOW_BYTES_MIN);
+    if (!env->map_landing || !(env->map_always || mapping_pays(rate, env, config, current)))
+        return large ? (struct window_plan){WINDOW_ALLOCATED, ahead, 0}
+                     : (struct window_plan){WINDOW_NONE, 0, 0};
+    if (large) /* all writable: the first store to a read-only huge page would split its mapping */
+        return (struct window_plan){WINDOW_HUGE_PAGES, ahead, ahead};
+    ahead = larger(larger(dirty, bytes_per_second(rate)), APPENDS_AHEAD * rate->append_bytes);
+    return (struct window_plan){WINDOW_SMALL_PAGES, smaller(larger(ahead, WINDOW_BYTES_MIN), most), dirty};
+}

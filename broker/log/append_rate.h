@@ -1,0 +1,55 @@
+/* How fast a log is appended to, and which window (window.h) suits that.  Arithmetic only: no system calls.
+ *
+ * Threads: the log's append_lock guards a struct append_rate. */
+#ifndef PENSTOCK_BROKER_LOG_APPEND_RATE_H
+#define PENSTOCK_BROKER_LOG_APPEND_RATE_H
+
+#include "broker/log/log.h"
+
+#define WINDOW_BYTES_MIN      (INT64_C(32) << 10)
+#define WINDOW_BYTES_MAX      (INT64_C(16) << 20) /* about 10 ms of what one event loop can receive */
+#define HUGE_PAGE_BYTES       (INT64_C(2) << 20)
+#define HUGE_WINDOW_BYTES_MIN (2 * HUGE_PAGE_BYTES)
+
+/* All zero: nothing was appended yet.  Times are monotonic. */
+struct append_rate {
+    bool started;
+    int64_t last_us;   /* of the last append */
+    int64_t gap_us;    /* the longest pause between recent appends */
+    bool sporadic;     /* the last append was the first, or followed a long pause */
+    int64_t second_us; /* when the current second began */
+    int64_t second_bytes;
+    int64_t previous_second_bytes;
+    int64_t recent_bytes; /* decays: at a steady rate it holds the bytes of about 24 s */
+    int64_t append_bytes; /* the largest recent append */
+    int64_t batch_bytes;  /* moving average */
+    int64_t record_bytes; /* moving average */
+};
+
+enum window_kind {
+    WINDOW_NONE,
+    WINDOW_ALLOCATED, /* not mapped: pwritev into allocated blocks is cheaper than into a hole */
+    WINDOW_SMALL_PAGES,
+    WINDOW_HUGE_PAGES,
+};
+
+struct window_plan {
+    enum window_kind kind;
+    int64_t ahead_bytes; /* prepared beyond the end of the log */
+    int64_t dirty_bytes; /* the part that is populated writable, which makes it dirty */
+};
+
+/* Counts one append of at least one batch and one record. */
+void append_rate_note(struct append_rate *rate, int64_t now_us, int64_t size_bytes, int64_t batches,
+                      int64_t records);
+/* Lets time pass without an append.  Returns whether a new second has begun. */
+bool append_rate_advance(struct append_rate *rate, int64_t now_us);
+/* Whether appends have paused for so long that the log gives back its window. */
+bool append_rate_is_quiet(const struct append_rate *rate, int64_t now_us);
+/* `current` is the kind of window that the log has: a log near a threshold keeps it.  The plan stays within
+ * `allowed_bytes`. */
+struct window_plan append_rate_plan(const struct append_rate *rate, const struct log_env *env,
+                                    const struct log_config *config, bool can_map, enum window_kind current,
+                                    int64_t allowed_bytes);
+
+#endif
