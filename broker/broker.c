@@ -24,11 +24,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #define OPEN_FILES_MAX     65536u
-#define MAPPED_BATCH_BYTES 4096 /* copying one costs less than writing it; of 16 KB, more */
+#define MAPPED_BATCH_BYTES (100 << 10) /* a larger batch costs less written than copied */
 
 /* ---- log directories ---- */
 
@@ -238,16 +239,20 @@ static enum pst_status start_parts(struct broker *broker, struct buf *messages)
 enum pst_status broker_start(struct broker_options *options, struct broker **ret, struct buf *messages)
 {
     struct broker *broker = calloc(1, sizeof *broker);
+    bool map_always = strcasecmp(options->log_append_mode, "mmap") == 0;
+    bool map_auto = strcasecmp(options->log_append_mode, "auto") == 0;
     enum pst_status status;
 
     if (broker == NULL)
         return PST_NOMEM;
     cluster_options_settle(options);
     broker->options = options;
-    broker->log_env = (struct log_env){.clock = &real_clock,
-                                       .files = &posix_files,
-                                       .map_landing = options->log_map_landing_enable,
-                                       .mapped_batch_max = MAPPED_BATCH_BYTES};
+    broker->log_env =
+        (struct log_env){.clock = &real_clock,
+                         .files = &posix_files,
+                         .map_landing = map_always || (map_auto && options->log_map_landing_enable),
+                         .map_always = map_always,
+                         .mapped_batch_max = MAPPED_BATCH_BYTES};
     broker->api.clock = &real_clock;
     broker->api.options = options;
     broker->api.making = &broker->replicas.progress;

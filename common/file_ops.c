@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -24,25 +23,12 @@ static void *posix_map(int fd, off_t offset, size_t length)
     if (at == MAP_FAILED)
         return NULL;
     mapped_guard_install();
-    (void)madvise(at, length, MADV_HUGEPAGE); /* refused: populate will tell */
     return at;
-}
-
-static int64_t faults_of_thread(void)
-{
-    struct rusage usage;
-
-    getrusage(RUSAGE_THREAD, &usage);
-    return usage.ru_minflt + usage.ru_majflt;
 }
 
 static int posix_populate(void *at, size_t length)
 {
-    int64_t before = faults_of_thread();
-
-    if (madvise(at, length, MADV_POPULATE_WRITE) != 0)
-        return -1;
-    return (int)(faults_of_thread() - before);
+    return madvise(at, length, MADV_POPULATE_WRITE);
 }
 
 static int posix_sync_range(int fd, off_t offset, off_t length)

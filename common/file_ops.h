@@ -25,11 +25,10 @@ struct file_ops {
     int (*unlink)(const char *path);
     int (*mkdir)(const char *path, mode_t mode);
     int (*rmdir)(const char *path);
-    /* Shared, to read and write, in pages as large as the kernel has them; NULL with errno on failure. */
+    /* Shared, to read and write; NULL with errno on failure. */
     void *(*map)(int fd, off_t offset, size_t length);
     int (*unmap)(void *at, size_t length);
-    /* MADV_POPULATE_WRITE: EFAULT instead of a signal.  Returns how many page faults it took: one for 2 MB
-     * where file system and kernel have folios of that size, one for each 4 KB where they have none. */
+    /* MADV_POPULATE_WRITE: EFAULT instead of a signal. */
     int (*populate)(void *at, size_t length);
     int (*sync_range)(int fd, off_t offset, off_t length); /* start writeback, no durability */
 };
