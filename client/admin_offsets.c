@@ -147,7 +147,7 @@ pst_err_t pst_list_offsets(struct pst_client *client, struct pst_offset_query *q
 
         while (to < count && !repeats(queries, from, to))
             to++;
-        code = list_round(client, queries + from, to - from, left_ms, error);
+        code = list_round(client, queries + from, to - from, left_ms < 0 ? 0 : left_ms, error);
         if (code != PST_ERR_NONE)
             return code;
         from = to;

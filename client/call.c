@@ -192,6 +192,8 @@ int64_t call_deadline_us(const struct pst_client *client, int64_t timeout_ms)
 {
     int64_t now_us = client_now_us(client);
 
+    if (timeout_ms == PST_TIMEOUT_INFINITE)
+        return INT64_MAX;
     if (timeout_ms < 0)
         timeout_ms = 0;
     return timeout_ms > (INT64_MAX - now_us) / 1000 ? INT64_MAX : now_us + timeout_ms * 1000;

@@ -6,8 +6,11 @@
 #include "client/monotonic_cond.h"
 #include "protocol/error_codes.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
 
 #define CLOSE_MS           5000                         /* of a free that nobody closed before */
 #define INFLATED_BYTES_MAX ((size_t)1024 * 1024 * 1024) /* of one batch: a small one may claim anything */
@@ -238,8 +241,41 @@ static struct chunk *next_chunk(struct pst_consumer *consumer, struct list *stal
     return NULL;
 }
 
+/* With the lock.  Whether a poll would do something other than wait. */
+static bool has_work(struct pst_consumer *consumer)
+{
+    LIST_FOR_EACH (link, &consumer->chunks) {
+        const struct chunk *chunk = CONTAINER_OF(link, struct chunk, link);
+
+        if (chunk_is_stale(chunk) || !chunk->cursor->paused)
+            return true;
+    }
+    return consumer->has_news || consumer->wakeup_pending;
+}
+
+/* With the lock.  Makes a system call only when the state changes. */
+static void set_fd_readable(struct pst_consumer *consumer, bool readable)
+{
+    eventfd_t count;
+
+    if (consumer->ready_fd < 0 || consumer->is_fd_readable == readable)
+        return;
+    if ((readable ? eventfd_write(consumer->ready_fd, 1) : eventfd_read(consumer->ready_fd, &count)) == 0)
+        consumer->is_fd_readable = readable;
+}
+
+void consumer_notify(struct pst_consumer *consumer)
+{
+    pthread_cond_signal(&consumer->arrived);
+    if (consumer->ready_fd >= 0 && has_work(consumer))
+        set_fd_readable(consumer, true);
+}
+
 static bool wait_arrival(struct pst_consumer *consumer, int64_t deadline_us)
 {
+    if (consumer->wakeup_pending)
+        return false;
+    set_fd_readable(consumer, false);
     if (client_now_us(consumer->client) >= deadline_us)
         return false;
     monotonic_cond_wait(&consumer->arrived, &consumer->lock, deadline_us);
@@ -356,7 +392,7 @@ static bool await_chunk(struct pst_consumer *consumer, int64_t deadline_us)
 {
     int64_t until_us = deadline_us < consumer->auto_commit_at_us ? deadline_us : consumer->auto_commit_at_us;
 
-    return take_current(consumer, until_us) || consumer->has_news ||
+    return take_current(consumer, until_us) || consumer->has_news || consumer->wakeup_pending ||
            client_now_us(consumer->client) < deadline_us;
 }
 
@@ -370,6 +406,8 @@ static pst_err_t poll_until(struct pst_consumer *consumer, int64_t deadline_us, 
 
         if (code != PST_ERR_NONE)
             return give_nothing(messages, code);
+        if (consumer->wakeup_pending && atomic_exchange(&consumer->wakeup_pending, false))
+            return give_nothing(messages, error_set_code(error, PST_ERR_WOKEN_UP));
         if (!await_chunk(consumer, deadline_us))
             return give_nothing(messages, error_set_code(error, PST_ERR_TIMED_OUT));
         chunk = consumer->current;
@@ -423,6 +461,37 @@ pst_err_t pst_consumer_poll(struct pst_consumer *consumer, int64_t timeout_ms, s
     size_t count;
 
     return pst_consumer_poll_batch(consumer, timeout_ms, ret, 1, &count, error);
+}
+
+void pst_consumer_wakeup(struct pst_consumer *consumer)
+{
+    if (consumer == NULL || client_check(consumer->client, NULL) != PST_ERR_NONE)
+        return;
+    pthread_mutex_lock(&consumer->lock);
+    consumer->wakeup_pending = true;
+    consumer_notify(consumer);
+    pthread_mutex_unlock(&consumer->lock);
+}
+
+pst_err_t pst_consumer_fd(struct pst_consumer *consumer, int *ret_fd, struct pst_error *error)
+{
+    pst_err_t code;
+
+    if (consumer == NULL || ret_fd == NULL)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "consumer and ret_fd must be given");
+    code = client_check(consumer->client, error);
+    if (code != PST_ERR_NONE)
+        return code;
+    pthread_mutex_lock(&consumer->lock);
+    if (consumer->ready_fd < 0)
+        consumer->ready_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (consumer->ready_fd < 0)
+        code = error_set(error, PST_ERR_SYSTEM, "eventfd: %s", strerror(errno));
+    else
+        *ret_fd = consumer->ready_fd;
+    set_fd_readable(consumer, consumer->current != NULL || has_work(consumer));
+    pthread_mutex_unlock(&consumer->lock);
+    return code;
 }
 
 bool pst_message_header(const struct pst_message *message, size_t index, struct pst_header *ret)
@@ -519,6 +588,8 @@ static void consumer_destroy(struct pst_consumer *consumer)
     enrolment_free(consumer->enrolment);
     consumer_forget_news(consumer);
     free(consumer->kept);
+    if (consumer->ready_fd >= 0)
+        close(consumer->ready_fd);
     pthread_cond_destroy(&consumer->arrived);
     pthread_mutex_destroy(&consumer->lock);
     free(consumer);
@@ -538,6 +609,7 @@ pst_err_t pst_consumer_new(struct pst_client *client, struct pst_consumer **ret,
     if (consumer == NULL)
         return error_set_code(error, PST_ERR_NO_MEMORY);
     consumer->client = client;
+    consumer->ready_fd = -1;
     pthread_mutex_init(&consumer->lock, NULL);
     monotonic_cond_init(&consumer->arrived);
     list_init(&consumer->cursors);

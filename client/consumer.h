@@ -67,6 +67,9 @@ struct pst_consumer {
     bool throttled; /* something is not fetched for want of room */
     _Atomic bool wake_posted;
     struct mail wake;
+    _Atomic bool wakeup_pending; /* pst_consumer_wakeup was called, and no poll has returned since */
+    int ready_fd;                /* an eventfd; -1 until pst_consumer_fd asks for it */
+    bool is_fd_readable;
 
     /* the application's */
     struct chunk *current;
@@ -113,6 +116,8 @@ void consumer_wake(struct pst_consumer *consumer);
 /* With the lock.  Queues an event that a poll returns instead of records; text may be NULL. */
 void consumer_tell(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code, int64_t offset,
                    const char *text);
+/* With the lock.  Wakes the application's thread, in a call of ours or on the descriptor. */
+void consumer_notify(struct pst_consumer *consumer);
 /* With the lock.  Wakes a waiting poll, which first handles what the group reports. */
 void consumer_tell_news(struct pst_consumer *consumer);
 /* Frees what the last poll returned. */

@@ -292,7 +292,7 @@ static void fetch_done(struct exchange *exchange, const struct answer *answer)
     for (size_t i = 0; i < fetching->parts.count; i++)
         if (fetching->parts.items[i].cursor != NULL)
             part_failed(consumer, &fetching->parts.items[i], code == PST_ERR_NONE ? PST_ERR_TRANSPORT : code);
-    pthread_cond_signal(&consumer->arrived);
+    consumer_notify(consumer);
     pthread_mutex_unlock(&consumer->lock);
     arena_free(arena);
 }
@@ -503,7 +503,7 @@ static void pump_consumer_once(struct pst_consumer *consumer)
     send_fetches(consumer);
     pthread_mutex_lock(&consumer->lock);
     next_us = survey(consumer, client_now_us(consumer->client), &unsought);
-    pthread_cond_signal(&consumer->arrived);
+    consumer_notify(consumer);
     pthread_mutex_unlock(&consumer->lock);
     if (unsought)
         cluster_refresh(&consumer->client->cluster);

@@ -23,7 +23,7 @@ static pst_err_t check_group(const struct pst_consumer *consumer, struct pst_err
 void consumer_tell_news(struct pst_consumer *consumer)
 {
     consumer->has_news = true;
-    pthread_cond_signal(&consumer->arrived);
+    consumer_notify(consumer);
 }
 
 void consumer_enter_poll(struct pst_consumer *consumer)

@@ -200,7 +200,7 @@ static void inquiry_answered(struct request *request, pst_err_t code, const char
         else
             epoch_ended(consumer, part, code == 0 ? PST_ERR_BAD_RESPONSE : code, -1, -1);
     }
-    pthread_cond_signal(&consumer->arrived);
+    consumer_notify(consumer);
     pthread_mutex_unlock(&consumer->lock);
     consumer_pump(consumer);
 }

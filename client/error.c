@@ -36,6 +36,7 @@ static const struct local_error local_errors[] = {
     {PST_ERR_ABORTED, "ABORTED", false, "the transaction was aborted"},
     {PST_ERR_TLS, "TLS", false, "broker and client do not agree on certificates or encryption"},
     {PST_ERR_AUTHENTICATION, "AUTHENTICATION", false, "the broker refuses the login"},
+    {PST_ERR_WOKEN_UP, "WOKEN_UP", true, "pst_consumer_wakeup has ended the poll"},
     {PST_ERR_SYSTEM, "SYSTEM", false, "a call of the operating system failed"},
 };
 

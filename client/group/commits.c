@@ -313,7 +313,7 @@ static void recall_answered(struct request *base, pst_err_t code, const char *te
         if (recall->parts.items[i].cursor != NULL)
             begin_at(consumer, &recall->parts.items[i], code == PST_ERR_NONE ? PST_ERR_BAD_RESPONSE : code,
                      -1, -1);
-    pthread_cond_signal(&consumer->arrived);
+    consumer_notify(consumer);
     pthread_mutex_unlock(&consumer->lock);
     if (coordinator_is_to_blame(code))
         enrolment_lose_coordinator(enrolment);

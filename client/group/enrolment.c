@@ -220,7 +220,7 @@ static void tell_leaving(struct enrolment *enrolment)
         return;
     pthread_mutex_lock(&consumer->lock);
     consumer->has_left = left;
-    pthread_cond_signal(&consumer->arrived);
+    consumer_notify(consumer);
     pthread_mutex_unlock(&consumer->lock);
 }
 

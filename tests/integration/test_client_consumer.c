@@ -4,6 +4,8 @@
 #include "protocol/error_codes.h"
 #include "tests/support/stage.h"
 
+#include <poll.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -153,6 +155,64 @@ static void a_paused_partition_rests_and_goes_on_where_it_was(void **state)
     MUST_FAIL(PST_ERR_TIMED_OUT, pst_consumer_poll(consumer, 20, &message, &error));
     MUST(pst_consumer_resume(consumer, topic, 0, &error));
     expect_values(consumer, seen[0], 200 - seen[0], VALUE_BYTES, seen[0]);
+    pst_consumer_free(consumer);
+    pst_client_free(client);
+}
+
+static bool becomes_readable(int fd, int timeout_ms)
+{
+    return poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, timeout_ms) == 1;
+}
+
+static void the_descriptor_is_readable_until_all_records_are_polled(void **state)
+{
+    struct pst_client *client = client_open(*state, NULL);
+    const char *topic = topic_make(client, 1, NULL);
+    struct pst_consumer *consumer;
+    struct pst_message message;
+    struct pst_error error;
+    int64_t next = 0;
+    int fd;
+
+    MUST(pst_consumer_new(client, &consumer, &error));
+    MUST(pst_consumer_fd(consumer, &fd, &error));
+    MUST(pst_consumer_assign(consumer, &(struct pst_assignment){topic, 0, 0}, 1, &error));
+    for (unsigned round = 1; round <= 3; round++) {
+        assert_false(becomes_readable(fd, 0));
+        put_all(client, topic, 0, (unsigned)next, 100, VALUE_BYTES);
+        while (next < round * 100) {
+            assert_true(becomes_readable(fd, STAGE_WAIT_MS));
+            while (pst_consumer_poll(consumer, 0, &message, &error) == PST_ERR_NONE)
+                assert_int_equal(message.offset, next++);
+            assert_int_equal(error.code, PST_ERR_TIMED_OUT);
+        }
+    }
+    pst_consumer_free(consumer);
+    pst_client_free(client);
+}
+
+static void *wake_consumer_in_poll(void *arg)
+{
+    pause_briefly(); /* either order is right; this makes the interesting one likely */
+    pst_consumer_wakeup(arg);
+    return NULL;
+}
+
+static void a_wakeup_ends_one_poll_without_a_timeout(void **state)
+{
+    struct pst_client *client = client_open(*state, NULL);
+    struct pst_consumer *consumer;
+    struct pst_message message;
+    struct pst_error error;
+    pthread_t waker;
+
+    MUST(pst_consumer_new(client, &consumer, &error));
+    assert_int_equal(pthread_create(&waker, NULL, wake_consumer_in_poll, consumer), 0);
+    MUST_FAIL(PST_ERR_WOKEN_UP, pst_consumer_poll(consumer, PST_TIMEOUT_INFINITE, &message, &error));
+    pthread_join(waker, NULL);
+    MUST_FAIL(PST_ERR_TIMED_OUT, pst_consumer_poll(consumer, 0, &message, &error));
+    pst_consumer_wakeup(consumer);
+    MUST_FAIL(PST_ERR_WOKEN_UP, pst_consumer_poll(consumer, 0, &message, &error));
     pst_consumer_free(consumer);
     pst_client_free(client);
 }
@@ -465,6 +525,8 @@ int main(int argc, char **argv)
         TEST(a_seek_drops_what_was_fetched_ahead),
         TEST(a_seek_by_time_finds_the_first_record_at_or_after_it),
         TEST(a_paused_partition_rests_and_goes_on_where_it_was),
+        TEST(the_descriptor_is_readable_until_all_records_are_polled),
+        TEST(a_wakeup_ends_one_poll_without_a_timeout),
         TEST(a_new_assignment_replaces_the_old_one),
         TEST(an_offset_outside_the_log_is_reset_as_configured),
         TEST(the_end_is_told_once_each_time_it_is_reached),

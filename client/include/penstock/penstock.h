@@ -18,7 +18,8 @@
  * otherwise.
  *
  * Units.  Names end in theirs: _ms, _bytes.  Timestamps are milliseconds since 1970-01-01 UTC.  A timeout of
- * 0 means "do not wait"; there is no "for ever" except where said.  Texts are UTF-8 with a terminating NUL.
+ * 0 means "do not wait", and PST_TIMEOUT_INFINITE waits without a limit.  Texts are UTF-8 with a terminating
+ * NUL.
  */
 #ifndef PENSTOCK_PENSTOCK_H
 #define PENSTOCK_PENSTOCK_H
@@ -36,6 +37,8 @@
 #ifdef __cplusplus
 extern "C" {
 #endif
+
+#define PST_TIMEOUT_INFINITE (-1) /* any other negative timeout counts as 0 */
 
 /* ---- errors ---- */
 
@@ -69,6 +72,7 @@ enum pst_err_code {
     PST_ERR_ABORTED = -117,       /* the record belonged to a transaction that was aborted */
     PST_ERR_TLS = -118,           /* one side does not accept the other's certificate or encryption (ssl.*) */
     PST_ERR_AUTHENTICATION = -119, /* the broker refuses this user, password, token or mechanism (sasl.*) */
+    PST_ERR_WOKEN_UP = -120,       /* not a failure: pst_consumer_wakeup has ended the poll */
 };
 
 #define PST_ERROR_TEXT_BYTES 256
@@ -344,6 +348,14 @@ PST_PUBLIC pst_err_t pst_consumer_poll(struct pst_consumer *consumer, int64_t ti
 PST_PUBLIC pst_err_t pst_consumer_poll_batch(struct pst_consumer *consumer, int64_t timeout_ms,
                                              struct pst_message *messages, size_t room, size_t *ret_count,
                                              struct pst_error *error);
+/* Makes the poll that is waiting now, or else the next one, return PST_ERR_WOKEN_UP.  Any thread may call it
+ * while the consumer exists; a signal handler may not (use signalfd or sigwait). */
+PST_PUBLIC void pst_consumer_wakeup(struct pst_consumer *consumer);
+/* A descriptor for poll, epoll or an event library.  It becomes readable when a poll may have something to
+ * return; then poll with a timeout of 0 until PST_ERR_TIMED_OUT, which resets it.  The consumer owns it: do
+ * not read or close it. A group member must also poll within max.poll.interval.ms, and commits automatically
+ * only inside a poll. */
+PST_PUBLIC pst_err_t pst_consumer_fd(struct pst_consumer *consumer, int *ret_fd, struct pst_error *error);
 /* Header number `index` of a message that is still valid; false: it has no such header. */
 PST_PUBLIC bool pst_message_header(const struct pst_message *message, size_t index, struct pst_header *ret);
 
