@@ -347,7 +347,7 @@ UNIT     = $(DESTDIR)$(PREFIX)/lib/systemd/system
 SYSUSERS = $(DESTDIR)$(PREFIX)/lib/sysusers.d
 .PHONY: install-files
 install-files:
-	install -d $(BIN) $(SBIN) $(LIB)/pkgconfig $(UNIT) $(SYSUSERS) $(DESTDIR)$(PREFIX)/include/penstock \
+	install -d $(BIN) $(SBIN) $(LIB)/pkgconfig $(LIB)/cmake/Penstock $(UNIT) $(SYSUSERS) $(DESTDIR)$(PREFIX)/include/penstock \
 	    $(addprefix $(DATA)/man/,man1 man3 man8) $(DATA)/bash-completion/completions $(DATA)/zsh/site-functions \
 	    $(DATA)/doc/penstock $(addprefix $(DATA)/penstock/,prometheus grafana) $(DESTDIR)$(SYSCONFDIR)/penstock
 	install -m 755 $(BUILD)/penstockd $(SBIN)/
@@ -359,6 +359,8 @@ install-files:
 	install -m 644 client/include/penstock/*.h $(DESTDIR)$(PREFIX)/include/penstock/
 	sed 's|@PREFIX@|$(PREFIX)|; s|@VERSION@|$(VERSION)|; s|^libdir=.*|libdir=$(LIBDIR:$(PREFIX)/%=$${prefix}/%)|' \
 	    client/penstock.pc.in >$(LIB)/pkgconfig/penstock.pc
+	sed "s|@INCLUDE@|$$(realpath -ms --relative-to=$(LIBDIR) $(PREFIX)/include)|" client/PenstockConfig.cmake.in \
+	    >$(LIB)/cmake/Penstock/PenstockConfig.cmake
 	for page in $(MANUALS); do install -m 644 $$page $(DATA)/man/man$${page##*.}/ || exit 1; done
 	install -m 644 conf/completion/penstock.bash $(DATA)/bash-completion/completions/penstock
 	ln -sf penstock $(DATA)/bash-completion/completions/penstockd
@@ -375,7 +377,7 @@ uninstall: ## remove what `make install` with the same PREFIX and DESTDIR has in
 	rm -f $(BIN)/penstock $(BIN)/penstockd $(SBIN)/penstockd $(LIB)/libpenstock.* $(LIB)/pkgconfig/penstock.pc \
 	    $(UNIT)/penstock.service $(SYSUSERS)/penstock.conf $(DATA)/bash-completion/completions/penstock $(DATA)/bash-completion/completions/penstockd \
 	    $(DATA)/zsh/site-functions/_penstock $(foreach page,$(notdir $(MANUALS)),$(DATA)/man/man$(subst .,,$(suffix $(page)))/$(page))
-	rm -rf $(DESTDIR)$(PREFIX)/include/penstock $(DATA)/doc/penstock $(DATA)/penstock
+	rm -rf $(LIB)/cmake/Penstock $(DESTDIR)$(PREFIX)/include/penstock $(DATA)/doc/penstock $(DATA)/penstock
 	$(if $(DESTDIR),,ldconfig || true)
 
 # --- packages: built first, then made with nothing built again, as their tests do ---

@@ -88,4 +88,5 @@ fi
 %{_libdir}/libpenstock.a
 %{_libdir}/libpenstock.so
 %{_libdir}/pkgconfig/penstock.pc
+%{_libdir}/cmake/Penstock
 /usr/share/man/man3/libpenstock.3*

@@ -13,6 +13,7 @@ etc/penstock/penstock.properties
 usr/bin/penstock
 usr/bin/penstockd
 usr/include/penstock/penstock.h
+usr/lib/cmake/Penstock/PenstockConfig.cmake
 usr/lib/libpenstock.a
 usr/lib/libpenstock.so
 usr/lib/libpenstock.so.0
@@ -182,6 +183,17 @@ def the_c_example_works(source, port):
         subprocess.run([*compiler, "-Wall", "-Wextra", "-Werror", path + ".c", "-o", path, *flags], check=True)
         out = output(path, env=dict(os.environ, LD_LIBRARY_PATH=os.path.join(TREE, "usr/lib")))
         assert out.startswith("acknowledged at offset "), (kind, out)
+    if shutil.which("cmake") is None:
+        print("no cmake: the CMake package is not tried")
+        return
+    project = os.path.join(TMP, "project")
+    os.mkdir(project)
+    with open(project + "/CMakeLists.txt", "w") as f:
+        f.write("cmake_minimum_required(VERSION 3.10)\nproject(greet C)\nfind_package(Penstock REQUIRED)\n"
+                "add_executable(greet ../greet.c)\ntarget_link_libraries(greet Penstock::penstock)\n")
+    output("cmake", "-S", project, "-B", project, "-DCMAKE_PREFIX_PATH=" + os.path.join(TREE, "usr"))
+    subprocess.run(["cmake", "--build", project], check=True)
+    assert output(project + "/greet").startswith("acknowledged at offset ")
 
 
 run(the_tree_has_every_file_and_no_other, a_second_installation_keeps_the_configuration,
