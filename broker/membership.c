@@ -288,6 +288,20 @@ static enum pst_status begin_replication(struct broker *broker)
     return status == PST_OK ? follow_metadata(broker, cluster_follow, &broker->cluster) : status;
 }
 
+/* The broker is still fenced, and the controllers know which replicas they must not elect. */
+static void replicas_reported(void *arg, const char *error)
+{
+    struct metadata_start *start = arg;
+
+    if (error != NULL) {
+        buf_printf(start->messages, "error: reporting the directories of replicas to the controllers: %s\n",
+                   error);
+        end_metadata_start(start, PST_CLOSED);
+        return;
+    }
+    epochs_settled(start);
+}
+
 static void broker_registered(struct metadata_intent *intent)
 {
     struct metadata_start *start = CONTAINER_OF(intent, struct metadata_start, intent);
@@ -310,7 +324,7 @@ static void broker_registered(struct metadata_intent *intent)
     if (status == PST_OK)
         status = follow_security(broker);
     if (status == PST_OK && broker->api.peers != NULL) { /* controllers alone begin leader epochs */
-        epochs_settled(start);
+        replica_dirs_settle(&broker->replicas.dirs, replicas_reported, start);
         return;
     }
     if (status == PST_OK) {

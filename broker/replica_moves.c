@@ -139,11 +139,30 @@ static void target_noted(struct metadata_intent *intent)
     end_move(move);
 }
 
+/* Assigning such a replica to a real directory would let the controllers elect it. */
+static bool has_lost_records(const struct move *move)
+{
+    struct partition *partition;
+    bool lost;
+
+    if (registry_find_by_id(move->moves->settings.registry, &move->topic_id, move->partition, &partition) !=
+        PST_OK)
+        return false;
+    lost = (atomic_load(&partition->faults) & (PARTITION_INCOMPLETE | PARTITION_HAS_GAPS)) != 0;
+    partition_unref(partition);
+    return lost;
+}
+
 static void run_finish(struct worker_job *job)
 {
     struct move *move = CONTAINER_OF(job, struct move, finishing);
     const struct replica_moves_settings *settings = &move->moves->settings;
 
+    if (move->status == PST_OK && has_lost_records(move)) {
+        report_move_failure(move, "the replica has lost records; move it when it is in sync again");
+        end_move(move);
+        return;
+    }
     if (move->status == PST_OK && !move->given_up && !move->moves->stopping) {
         /* before the copy takes over: when a crash leaves both in place, the metadata says which one stays */
         move->target = (struct metadata_directory_assignment){

@@ -3,6 +3,7 @@
 #include "broker/health.h"
 #include "broker/log/log_manager.h"
 #include "broker/metadata/metadata.h"
+#include "broker/replica_marks.h"
 #include "broker/replica_moves.h"
 #include "broker/replication/fetchers.h"
 #include "broker/topic/registry.h"
@@ -15,6 +16,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+#define REOPEN_US 10000000 /* between attempts to open a log that has failed to open */
 
 static struct str get_topic_config(const void *configs, struct str name)
 {
@@ -85,6 +88,14 @@ static bool had_replica(const struct replicas *replicas, const struct metadata_t
            has_replica(replicas, before->partitions[index]);
 }
 
+/* What an earlier process has reported about the replica, as enum partition_fault. */
+static uint8_t reported_faults(const struct replicas *replicas, const struct metadata_partition *partition)
+{
+    enum replica_mark mark = replica_mark_of(partition, replicas->env->node_id);
+
+    return mark == MARK_GAPS ? PARTITION_HAS_GAPS : mark == MARK_INCOMPLETE ? PARTITION_INCOMPLETE : 0;
+}
+
 static void add_replica(struct replicas *replicas, const struct metadata_image *image,
                         const struct metadata_topic *topic, int32_t index, int32_t min_in_sync,
                         struct log *log)
@@ -94,6 +105,8 @@ static void add_replica(struct replicas *replicas, const struct metadata_image *
 
     if (partition == NULL)
         goto fail;
+    if (replicas->partitions != NULL)
+        atomic_store(&partition->faults, reported_faults(replicas, topic->partitions[index]));
     partition_assign(partition, topic->partitions[index], min_in_sync);
     note_throttled(replicas, image, partition);
     if (registry_add(replicas->env->registry, partition) == PST_OK)
@@ -160,6 +173,9 @@ static void open_missing_logs(struct replicas *replicas, const struct metadata_t
     for (unsigned i = 0; i < count; i++) {
         if (wanted[i].status == PST_NOSPACE || wanted[i].status == PST_NOMEM)
             atomic_store(&replicas->logs_missing, true);
+        else if (wanted[i].status != PST_OK && wanted[i].status != PST_OFFLINE &&
+                 replicas->partitions != NULL)
+            atomic_store(&replicas->reopen_at_us, clock_monotonic_us(replicas->env->clock) + REOPEN_US);
         if (wanted[i].status != PST_OK)
             LOG_ERROR("partition.offline", "topic=%.*s partition=%d reason=\"%s\"", STR_FORMAT(name),
                       wanted[i].partition,
@@ -336,6 +352,7 @@ static void open_missing(struct worker_job *job)
 
     metadata_topic_each(loading.image, open_missing_of, &loading);
     metadata_release(loading.image);
+    replica_dirs_changed(&control->replicas->dirs);
     free(control);
 }
 
@@ -344,12 +361,14 @@ void replicas_tick(struct replicas *replicas)
     struct control_job *control;
 
     replica_dirs_tick(&replicas->dirs);
-    if (!atomic_load(&replicas->logs_missing) || !log_manager_has_room(replicas->env->logs, 1))
+    if (clock_monotonic_us(replicas->env->clock) < atomic_load(&replicas->reopen_at_us) &&
+        (!atomic_load(&replicas->logs_missing) || !log_manager_has_room(replicas->env->logs, 1)))
         return;
     control = calloc(1, sizeof *control);
     if (control == NULL)
         return;
     atomic_store(&replicas->logs_missing, false);
+    atomic_store(&replicas->reopen_at_us, INT64_MAX);
     control->job.run = open_missing;
     control->replicas = replicas;
     workers_submit(replicas->env->control, &control->job);
@@ -368,6 +387,32 @@ static void drop_partition(struct partition *partition, void *arg)
     if (log != NULL && log_manager_delete(replicas->env->logs, log) != PST_OK)
         LOG_ERROR("partition.delete.failed", "topic=%s partition=%d", partition->topic, partition->index);
     partition_unref(partition);
+}
+
+/* The empty log is incomplete until it has caught up.  A crash in between leaves the mark that led here. */
+static void copy_replica_again(struct replica_dirs *dirs, const struct uuid *topic_id, int32_t index)
+{
+    struct replicas *replicas = CONTAINER_OF(dirs, struct replicas, dirs);
+    const struct metadata_image *image = metadata_acquire(replicas->env->metadata);
+    const struct metadata_topic *topic = metadata_topic_find_by_id(image, topic_id);
+    struct partition *partition =
+        topic == NULL ? NULL : registry_take(replicas->env->registry, topic_id, index);
+
+    if (partition != NULL) {
+        LOG_WARN("partition.recopy",
+                 "topic=%s partition=%d reason=\"its log has gaps\" effect=\"the log is deleted "
+                 "and copied from the leader\"",
+                 partition->topic, index);
+        drop_partition(partition, replicas);
+        log_manager_forget_deleted(replicas->env->logs);
+        make_range(replicas, image, topic, (struct part_range){index, index + 1});
+        if (registry_find_by_id(replicas->env->registry, topic_id, index, &partition) == PST_OK) {
+            atomic_store(&partition->faults, PARTITION_INCOMPLETE);
+            partition_unref(partition);
+        }
+        replica_dirs_changed(dirs);
+    }
+    metadata_release(image);
 }
 
 struct reconfiguring {
@@ -524,9 +569,10 @@ static bool adopt_topic(void *arg, const struct metadata_topic *topic)
 
 void replicas_init(struct replicas *replicas, const struct api_env *env)
 {
-    *replicas = (struct replicas){.env = env, .making.run = make_some};
+    *replicas = (struct replicas){.env = env, .making.run = make_some, .reopen_at_us = INT64_MAX};
     list_init(&replicas->unmade);
     replica_dirs_init(&replicas->dirs, env);
+    replicas->dirs.copy_again = copy_replica_again;
 }
 
 void replicas_reconfigure(struct replicas *replicas, const struct metadata_image *image)

@@ -19,11 +19,12 @@ struct partition_env;
 struct replicas {
     const struct api_env *env;
     const struct partition_env *partitions; /* NULL: this broker is alone; set before replicas_load */
-    struct fetchers *fetchers; /* they look for a partition when the metadata changes; NULL: alone */
-    _Atomic bool logs_missing; /* some could not be created for lack of space */
-    bool serving;              /* the logs in the directories are open */
-    struct list unmade;        /* partitions of large topics, in the order they are made */
-    struct worker_job making;  /* queued unless that is empty */
+    struct fetchers *fetchers;    /* they look for a partition when the metadata changes; NULL: alone */
+    _Atomic bool logs_missing;    /* some could not be created for lack of space */
+    _Atomic int64_t reopen_at_us; /* when those that failed for other reasons are tried again; monotonic */
+    bool serving;                 /* the logs in the directories are open */
+    struct list unmade;           /* partitions of large topics, in the order they are made */
+    struct worker_job making;     /* queued unless that is empty */
     struct making_progress progress;
     struct replica_dirs dirs;
 };

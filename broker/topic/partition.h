@@ -35,6 +35,13 @@ struct partition_env {
 /* Which side of a copy an operator has throttled. */
 enum throttled_side { THROTTLED_AS_LEADER, THROTTLED_AS_FOLLOWER };
 
+/* What is wrong with this broker's copy.  broker/replica_dirs.h reports it to the controllers. */
+enum partition_fault {
+    PARTITION_DAMAGED = 1,    /* a batch cannot be read */
+    PARTITION_INCOMPLETE = 2, /* records are missing at the end */
+    PARTITION_HAS_GAPS = 4,   /* records are missing before the end: the log is copied again */
+};
+
 struct partition {
     const struct partition_env *env;
     _Atomic unsigned references;
@@ -47,6 +54,9 @@ struct partition {
     _Atomic uint8_t throttled;      /* a bit for each enum throttled_side; writer: control thread */
     _Atomic uint64_t written_bytes; /* of batches appended since the start */
     _Atomic uint64_t read_bytes;    /* of batches that answers to consumers had; writers: loops */
+    _Atomic uint8_t faults;         /* enum partition_fault */
+    _Atomic bool is_withdrawn;      /* the controllers do not elect this replica; writer: control thread */
+    bool needs_election;            /* it has just become electable again; control thread */
 
     /* private */
     _Atomic int32_t leader; /* what others ask without a lock; writers hold `lock` */
@@ -93,6 +103,28 @@ struct str partition_topic(const struct partition *partition);
 static inline bool partition_is_throttled(const struct partition *partition, enum throttled_side side)
 {
     return (atomic_load_explicit(&partition->throttled, memory_order_relaxed) >> side & 1) != 0;
+}
+
+/* While the copy is damaged, the replica leaves leadership to another one in the ISR, if there is one. */
+static inline void partition_set_damaged(struct partition *partition, bool damaged)
+{
+    if (damaged)
+        atomic_fetch_or(&partition->faults, PARTITION_DAMAGED);
+    else
+        atomic_fetch_and(&partition->faults, (uint8_t)~PARTITION_DAMAGED);
+}
+
+/* The replica leaves the ISR, and is not elected until it has caught up with another leader and is not
+ * damaged. */
+static inline void partition_set_incomplete(struct partition *partition)
+{
+    atomic_fetch_or(&partition->faults, PARTITION_INCOMPLETE);
+}
+
+/* Whether the controllers have committed that this replica must not lead. */
+static inline bool partition_is_withdrawn(const struct partition *partition)
+{
+    return atomic_load(&partition->is_withdrawn);
 }
 
 /* ---- who leads ---- */
