@@ -14,11 +14,18 @@ trap stop EXIT
 trap 'exit 1' INT TERM
 
 now_ms() { date +%s%3N; }
+# The value of one of the broker's metrics; bash has sockets, so the demo needs no HTTP client.
+metric() {
+    http_port=$(sed -n 's/.* http\.listening address=[^ ]*:\([0-9]*\).*/\1/p' "$dir/log")
+    bash -c 'exec 3<>"/dev/tcp/127.0.0.1/$1" && printf "GET /metrics HTTP/1.0\r\n\r\n" >&3 && cat <&3' - "$http_port" |
+        awk -v name="$1" '$1 == name { print $2 }'
+}
 say() { printf '%s\n' "$*"; }
 
 started=$(now_ms)
 : >"$dir/log" # it is read before the daemon has opened it
-"$build/penstockd" --set listeners=PLAINTEXT://127.0.0.1:0 --set "log.dirs=$dir/data" 2>>"$dir/log" &
+"$build/penstockd" --set listeners=PLAINTEXT://127.0.0.1:0 --set "log.dirs=$dir/data" \
+    --set penstock.http.listener=http://127.0.0.1:0 2>>"$dir/log" &
 pid=$!
 port=
 while [ -z "$port" ]; do
@@ -45,6 +52,11 @@ began=$(now_ms)
 say "consumed them back in $(($(now_ms) - began)) ms"
 cmp "$file" "$dir/back"
 say "every byte is the same"
+
+mapped=$(metric 'penstock_log_appended_bytes_total{method="mmap"}')
+written=$(metric 'penstock_log_appended_bytes_total{method="write"}')
+say "appended $mapped bytes through the mapping (mmap) and $written with pwritev"
+say "served $(metric penstock_sendfile_bytes_total) bytes by sendfile"
 
 rss=$(awk '/VmRSS/ { print $2 }' "/proc/$pid/status")
 began=$(now_ms)

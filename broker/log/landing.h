@@ -12,7 +12,8 @@ struct log;
 #define LANDING_PARTS_MAX 16u
 
 /* Puts the parts one after the other at the end of the active segment, where the next append overwrites them
- * unless they are published.  A fault in the mapping is PST_IO.  Uses `parts` up.  append_lock. */
+ * unless they are published.  A fault in the mapping is PST_IO, or PST_NOSPACE on a full disk.  Uses `parts`
+ * up.  append_lock. */
 MUST_CHECK enum pst_status land_parts(struct log *log, struct iovec *parts, unsigned count,
                                       int64_t size_bytes);
 

@@ -355,7 +355,7 @@ enum pst_status segment_trim_unsynced(struct segment *segment, int64_t size_byte
     if (fstat(segment->fd, &info) != 0)
         return PST_IO;
     if (info.st_size <= size_bytes)
-        return PST_OK;
+        return info.st_size < size_bytes ? PST_EOF : PST_OK;
     atomic_store(&segment->trim_unsynced, true);
     return segment->files->ftruncate(segment->fd, size_bytes) == 0 ? PST_OK : pst_status_of_errno(errno);
 }
@@ -366,7 +366,8 @@ enum pst_status segment_trim(struct segment *segment)
 
     if (status != PST_OK)
         return status;
-    if (segment_trim_unsynced(segment, segment->size_bytes) != PST_OK)
+    status = segment_trim_unsynced(segment, segment->size_bytes);
+    if (status != PST_OK && status != PST_EOF)
         return PST_IO;
     if (atomic_exchange(&segment->trim_unsynced, false) && segment->files->fdatasync(segment->fd) != 0)
         return PST_IO;

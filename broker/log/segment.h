@@ -126,7 +126,7 @@ int64_t segment_find_time(const struct segment *segment, int64_t timestamp_ms);
  * when nothing is appended to the segment any more.  Blocks. */
 MUST_CHECK enum pst_status segment_trim(struct segment *segment);
 /* Cuts the open file to `size_bytes` without waiting for the disk; segment_trim syncs that later.  No append
- * may run meanwhile.  Blocks. */
+ * may run meanwhile.  PST_EOF: the file is shorter than that.  Blocks. */
 MUST_CHECK enum pst_status segment_trim_unsynced(struct segment *segment, int64_t size_bytes);
 /* Writes both indexes, with a final time entry, exactly as long as they are.  After a failure there is none:
  * one of an earlier stop would pass for whole.  Blocks. */

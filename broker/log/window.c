@@ -95,10 +95,17 @@ static int64_t tail_page(const struct window *window)
     return round_down(window->segment->size_bytes, window->page_bytes);
 }
 
+/* `cuts` is the log's count from before the file was found too short: the log may have truncated it itself.
+ */
+static void fail_if_truncated_outside(struct log *log, unsigned cuts)
+{
+    if (log->cuts == cuts)
+        log_fail(log, "append (another process has truncated the segment)", PST_IO);
+}
+
 /* Allocating again would hide that another process has truncated the file. */
 static bool file_is_whole(const struct window *window)
 {
-    struct log *log = window->log;
     int64_t tail = window->segment->size_bytes;
     struct stat info;
 
@@ -106,8 +113,7 @@ static bool file_is_whole(const struct window *window)
         return false;
     if (info.st_size >= tail && info.st_size >= window->allocated_to)
         return true;
-    if (log->cuts == window->cuts)
-        log_fail(log, "append (another process has truncated the segment)", PST_IO);
+    fail_if_truncated_outside(window->log, window->cuts);
     return false;
 }
 
@@ -267,6 +273,7 @@ static void trim_active(struct log *log)
     struct segment *segment;
     enum pst_status status;
     int64_t size_bytes;
+    unsigned cuts;
 
     pthread_mutex_lock(&log->append_lock);
     log->window_closing = false;
@@ -277,6 +284,7 @@ static void trim_active(struct log *log)
     }
     segment_ref(segment);
     size_bytes = segment->size_bytes;
+    cuts = log->cuts;
     pthread_mutex_lock(&log->trim_lock);
     atomic_store(&log->trimming, true);
     pthread_mutex_unlock(&log->append_lock);
@@ -284,7 +292,9 @@ static void trim_active(struct log *log)
     atomic_store(&log->trimming, false);
     pthread_mutex_unlock(&log->trim_lock);
     segment_unref(segment);
-    if (status == PST_IO)
+    if (status == PST_EOF)
+        fail_if_truncated_outside(log, cuts);
+    else if (status == PST_IO)
         log_fail(log, "cutting a segment to its last batch", status);
 }
 

@@ -2,6 +2,7 @@
 import os, re, subprocess, sys
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+from append_methods import can_map
 from penstock import BUILD, TMP
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -14,4 +15,9 @@ assert result.returncode == 0, result.returncode
 for words in ("broker up on 127.0.0.1:", "produced", "consumed", "every byte is the same", "stopped cleanly"):
     assert words in result.stdout, words
 assert int(re.search(r"produced (\d+) lines", result.stdout).group(1)) > 10000
+mapped, written, served = map(int, re.search(
+    r"appended (\d+) bytes through the mapping \(mmap\) and (\d+) with pwritev\nserved (\d+) bytes by sendfile", result.stdout).groups())
+assert mapped + written > int(re.search(r"lines, (\d+) bytes", result.stdout).group(1))
+assert served > (mapped + written) // 2, (mapped, written, served)
+assert mapped > 0 or not can_map(folder)
 assert os.listdir(folder) == [], os.listdir(folder)

@@ -1,59 +1,93 @@
-"""Small batches of a busy partition are copied into a mapped tail where the file system has large folios; metrics and penstock du say so."""
-import http.client, json, re, threading
+"""Which batches are appended through a mapping under each penstock.log.append.mode, and what the metrics and penstock du say of it."""
+import json
+from append_methods import appended_bytes, can_map, metrics
 from http_api import HttpBroker
 from penstock import *
 
-SECONDS = 20  # a mapped tail takes a quarter of a second of load; there is none without large folios
-AT_ONCE = 64
-
-broker = HttpBroker().start()
-for name in ("busy", "idle"):
-    assert broker.client().create_topic(name)[0] == 0
-data = batch([os.urandom(1000)] * 3)
-ending = threading.Event()
+SMALL = batch([os.urandom(200)])
+LARGE = batch([os.urandom(300000)])
+MAPS = can_map(TMP)
 
 
-def load():
-    client = broker.client(120)
-    body = client.produce_body("busy", data, acks=1)
-    while not ending.is_set():
-        client.send_raw(b"".join(client.frame(0, 3, body) for _ in range(AT_ONCE)))
-        for _ in range(AT_ONCE):
-            assert client.read_produce(client.receive()[1])[0] == 0
+def start(name, *settings):
+    broker = HttpBroker(name, settings).start()
+    client = broker.client(60)
+    for topic in ("t", "idle"):
+        assert client.create_topic(topic)[0] == 0
+    return broker, client
 
 
-def by_metrics():
-    connection = http.client.HTTPConnection("127.0.0.1", broker.http_port, timeout=60)
-    connection.request("GET", "/metrics")
-    text = connection.getresponse().read().decode()
-    return {topic: int(value) for topic, value in re.findall(r'penstock_partition_mapped\{topic="(\w+)",partition="0"\} (\d)', text)}
+def segment_bytes(name):
+    return os.path.getsize(os.path.join(TMP, name, "t-0", "%020d.log" % 0))
 
 
-def by_du():
+def produce_until_mapped(broker, client, data):
+    """Returns the bytes produced."""
+    def produce_one():
+        assert client.produce("t", data)[0] == 0
+        return appended_bytes(broker, "mmap") > 0
+
+    wait_for(produce_one, "an append through the mapping", 60)
+    return appended_bytes(broker, "mmap") + appended_bytes(broker, "write")
+
+
+def mapped_by_du(broker):
     out = subprocess.run([os.path.join(BUILD, "penstock"), "du", "-J", "-b", "127.0.0.1:%d" % broker.port], check=True, capture_output=True)
     return {row["topic"]: row["mapped"] for row in map(json.loads, out.stdout.splitlines())}
 
 
-def settled():
-    """What both say, when the answer did not change meanwhile."""
-    before, found, after = by_metrics(), by_du(), by_metrics()
-    if before != after:
-        return None
-    assert found == before and found["idle"] == 0, (found, before)
-    return found
+def a_slow_partition_is_mapped_by_default_and_cut_when_it_goes_quiet():
+    broker, client = start("default")
+
+    def is_shown_as_mapped():
+        assert client.produce("t", SMALL)[0] == 0
+        return metrics(broker)['penstock_partition_mapped{topic="t",partition="0"}'] == 1 and mapped_by_du(broker) == {"t": 1, "idle": 0}
+
+    wait_for(is_shown_as_mapped, "a mapped partition", 60)
+    produced = client.produce("t", SMALL)[1] * len(SMALL) + len(SMALL)
+    assert appended_bytes(broker, "mmap") > 0
+    assert appended_bytes(broker, "mmap") + appended_bytes(broker, "write") == produced
+    wait_for(lambda: segment_bytes("default") == produced, "a file that ends with its last batch", 90)
+    found = metrics(broker)
+    assert found["penstock_log_windows"] == found["penstock_log_window_bytes"] == 0, found
+    assert mapped_by_du(broker) == {"t": 0, "idle": 0}
+    with open("/proc/%d/maps" % broker.process.pid) as maps:
+        assert "/t-0/" not in maps.read()
+    broker.stop()
 
 
-loading = threading.Thread(target=load)
-loading.start()
-until = time.monotonic() + SECONDS
-while time.monotonic() < until and by_metrics()["busy"] == 0:
-    time.sleep(0.05)
-mapped = wait_for(settled, "an answer that lasts", SECONDS)["busy"]
-ending.set()
-loading.join(60)
-if mapped:
-    wait_for(lambda: by_metrics()["busy"] == 0, "the end of the mapping of a partition that is idle again", SECONDS)
-else:
-    print("nothing was mapped: no large folios here, or too little load")
-assert settled() == {"busy": 0, "idle": 0}
-broker.stop()
+def mode_mmap_maps_large_batches_and_overrides_the_older_switch():
+    broker, client = start("mmap", "penstock.log.append.mode=mmap", "penstock.log.map.landing.enable=false")
+    produced = produce_until_mapped(broker, client, LARGE)
+    broker.stop()
+    assert segment_bytes("mmap") == produced
+
+
+def these_are_written():
+    for name, data, settings in (("write", SMALL, ["penstock.log.append.mode=write"]),
+                                 ("older", SMALL, ["penstock.log.map.landing.enable=false"]),
+                                 ("synced", SMALL, ["log.flush.interval.messages=1"]),
+                                 ("large", LARGE, [])):
+        broker, client = start(name, *settings)
+        for _ in range(10):
+            assert client.produce("t", data)[0] == 0
+        assert metrics(broker)["penstock_log_windows"] == 0, name
+        assert (appended_bytes(broker, "mmap"), appended_bytes(broker, "write")) == (0, 10 * len(data)), name
+        assert segment_bytes(name) == 10 * len(data), name
+        broker.stop()
+
+
+def the_sendfile_counter_counts_what_consumers_get():
+    broker, client = start("sendfile")
+    assert client.produce("t", LARGE)[0] == 0
+    assert metrics(broker)["penstock_sendfile_bytes_total"] == 0
+    subprocess.run([os.path.join(BUILD, "penstock"), "consume", "-t", "t", "-o", "beginning", "-e", "-b", "127.0.0.1:%d" % broker.port],
+                   check=True, capture_output=True)
+    wait_for(lambda: metrics(broker)["penstock_sendfile_bytes_total"] == len(LARGE), "the counter", 60)
+    broker.stop()
+
+
+MAPPED_TESTS = (a_slow_partition_is_mapped_by_default_and_cut_when_it_goes_quiet, mode_mmap_maps_large_batches_and_overrides_the_older_switch)
+if not MAPS:
+    print("the broker maps nothing on the file system of", TMP)
+run(these_are_written, the_sendfile_counter_counts_what_consumers_get, *(MAPPED_TESTS if MAPS else ()))

@@ -101,7 +101,7 @@ def write_calls(broker):
 
 
 def batches_that_arrive_together_are_written_together():
-    broker = Broker("together").start()
+    broker = Broker("together", ["penstock.log.append.mode=write"]).start()
     client = broker.client(60)
     assert client.create_topic("t")[0] == 0
     assert client.produce("t", BATCHES[0])[0] == 0

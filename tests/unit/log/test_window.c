@@ -473,6 +473,28 @@ static void a_truncated_log_gets_a_new_window(void **state)
     log_fixture_free(&fixture);
 }
 
+static void a_file_truncated_by_another_process_takes_the_log_offline(void **state)
+{
+    (void)state;
+    for (int quiet = 0; quiet < 2; quiet++) {
+        struct log_fixture fixture;
+        uint32_t size;
+        uint8_t *bytes = batch_make(&small, &size);
+
+        init_mapped(&fixture);
+        log_fixture_open(&fixture, true, 0);
+        append_paced(&fixture, &small, 20, 10);
+        assert_int_equal(truncate(log_active(fixture.log)->path, 100), 0);
+        if (quiet)
+            pass_time(&fixture, 5000);
+        assert_int_equal(log_fixture_append_bytes(&fixture, bytes, size).outcome, APPEND_OFFLINE);
+        assert_int_equal(log_close(fixture.log), PST_OFFLINE);
+        fixture.log = NULL;
+        free(bytes);
+        log_fixture_free(&fixture);
+    }
+}
+
 static void a_disk_that_fills_up_under_a_mapped_tail_refuses_and_recovers(void **state)
 {
     struct log_fixture fixture;
@@ -538,6 +560,7 @@ int main(void)
         cmocka_unit_test(the_budget_follows_the_machine),
         cmocka_unit_test(a_log_that_is_flushed_often_has_few_dirty_pages_ahead),
         cmocka_unit_test(a_truncated_log_gets_a_new_window),
+        cmocka_unit_test(a_file_truncated_by_another_process_takes_the_log_offline),
         cmocka_unit_test(a_disk_that_fills_up_under_a_mapped_tail_refuses_and_recovers),
     };
 
