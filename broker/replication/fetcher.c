@@ -386,16 +386,19 @@ static void take_outcome(struct fetcher *fetcher, struct followed *followed, enu
     }
 }
 
-/* What was taken counts, and the next fetch may have to wait for it. */
-static void hold_throttled(struct fetcher *fetcher, const struct partition *partition,
+/* Every fetched byte counts against the throttle, but only a replica that lags behind the leader's high
+ * watermark is delayed: producers with acks=all wait for the others. */
+static void hold_throttled(struct fetcher *fetcher, struct partition *partition,
                            const struct fetched *fetched)
 {
     struct copy_limits *limits = fetcher->fetching->limits;
+    struct follow_position position;
     struct followed *followed;
     int64_t wait_us;
 
     copy_limits_note(limits, THROTTLED_AS_FOLLOWER, partition, (int64_t)fetched->answer.records_length);
-    if (!partition_is_throttled(partition, THROTTLED_AS_FOLLOWER))
+    if (!partition_is_throttled(partition, THROTTLED_AS_FOLLOWER) ||
+        !partition_follow_position(partition, &position) || position.offset >= fetched->answer.high_watermark)
         return;
     wait_us = copy_limits_wait_us(limits, THROTTLED_AS_FOLLOWER, partition);
     followed = followed_find(&fetcher->set, &fetched->topic_id, fetched->index);

@@ -408,6 +408,35 @@ static void a_partition_that_catches_up_has_a_connection_of_its_own(void **state
     assert_int_equal(fetch_asked_on(&lines[1])->topics[0].partitions[0].partition, 1);
 }
 
+/* A response with 1 MB for partition 0. */
+static void send_records(struct stage *stage, int32_t session_id, int64_t high_watermark)
+{
+    struct fetch_response_partition_data part = {
+        .high_watermark = high_watermark, .diverging_epoch = {-1, -1}, .records.length = 1 << 20};
+    struct fetch_response_fetchable_topic_response topic = {
+        .topic_id = topic_id, .partitions = &part, .partitions_count = 1};
+    struct fetch_response response = {.session_id = session_id, .responses = &topic, .responses_count = 1};
+
+    position.offset++;
+    answer(stage, PST_ERR_NONE, &response);
+}
+
+static void only_a_lagging_replica_is_throttled(void **state)
+{
+    struct stage *stage = *state;
+    struct partition *partition;
+
+    stage->options.follower_replication_throttled_rate = 1000;
+    assert_int_equal(registry_find_by_id(stage->registry, &topic_id, 0, &partition), PST_OK);
+    partition->throttled = 1 << THROTTLED_AS_FOLLOWER;
+    partition_unref(partition);
+    send_records(stage, 40, position.offset);
+    assert_int_equal(fetch_asked()->topics_count, 1);
+    send_records(stage, 40, position.offset + 2);
+    assert_int_equal(fetch_asked()->topics_count, 0);
+    assert_int_equal(fetch_asked()->forgotten_topics_data_count, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -421,6 +450,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_partition_that_catches_up_has_a_connection_of_its_own, open_stage,
                                         close_stage),
         cmocka_unit_test_setup_teardown(a_role_that_is_put_off_is_asked_for_again, open_stage, close_stage),
+        cmocka_unit_test_setup_teardown(only_a_lagging_replica_is_throttled, open_stage, close_stage),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
