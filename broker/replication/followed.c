@@ -118,10 +118,14 @@ void followed_said(struct followed_set *set, struct followed *followed)
 
 void followed_say_all(struct followed_set *set)
 {
-    LIST_FOR_EACH (link, &set->known)
-        put_in(&set->due, CONTAINER_OF(link, struct followed, link));
     LIST_FOR_EACH (link, &set->due)
-        CONTAINER_OF(link, struct followed, link)->in_session = false;
+        put_in(&set->known, CONTAINER_OF(link, struct followed, link));
+    LIST_FOR_EACH (link, &set->known) {
+        struct followed *followed = CONTAINER_OF(link, struct followed, link);
+
+        followed->in_session = false;
+        put_in(&set->due, followed);
+    }
     set->forgotten_count = 0;
 }
 

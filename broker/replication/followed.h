@@ -53,7 +53,9 @@ bool followed_is_empty(const struct followed_set *set); /* nobody expects anythi
 
 void followed_say(struct followed_set *set, struct followed *followed);  /* due */
 void followed_said(struct followed_set *set, struct followed *followed); /* known */
-void followed_say_all(struct followed_set *set); /* all that are known are due; nothing is in a session */
+/* Ends the session: every known partition becomes due, ahead of those that just received records, so that
+ * partitions take turns at filling the leader's response. */
+void followed_say_all(struct followed_set *set);
 void followed_lose(struct followed_set *set, struct followed *followed);
 /* For a while, which doubles with each failure up to pause_us: partitions are new for a moment. */
 void followed_pause(struct followed_set *set, struct followed *followed, int64_t now_us, int64_t pause_us);

@@ -437,6 +437,21 @@ static void only_a_lagging_replica_is_throttled(void **state)
     assert_int_equal(fetch_asked()->forgotten_topics_data_count, 1);
 }
 
+static void partitions_take_turns_without_a_session(void **state)
+{
+    struct stage *stage = *state;
+
+    assert_int_equal(registry_add(stage->registry, partition_new(NULL, STR_LITERAL("t"), &topic_id, 1, NULL)),
+                     PST_OK);
+    assert_int_equal(fetcher_look(stage->fetcher, &topic_id, 1), PST_OK);
+    run_jobs(stage);
+    send_records(stage, 0, 0);
+    assert_int_equal(fetch_asked()->topics[0].partitions_count, 2);
+    send_records(stage, 0, 0);
+    assert_int_equal(fetch_asked()->topics[0].partitions_count, 2);
+    assert_int_equal(fetch_asked()->topics[0].partitions[0].partition, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -451,6 +466,7 @@ int main(void)
                                         close_stage),
         cmocka_unit_test_setup_teardown(a_role_that_is_put_off_is_asked_for_again, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(only_a_lagging_replica_is_throttled, open_stage, close_stage),
+        cmocka_unit_test_setup_teardown(partitions_take_turns_without_a_session, open_stage, close_stage),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
