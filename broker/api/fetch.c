@@ -593,6 +593,7 @@ void api_handle_fetch(struct call *call)
     prepare_reader(fetch, request);
     fetch->refused = fetch->replica_id >= 0 &&
                      call_authorize(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME) != KAFKA_NONE;
+    fetch->context.is_privileged = fetch->replica_id >= 0 && !fetch->refused;
     if (!add_fetch_parts(fetch, fetch->context.wants, fetch->context.want_count)) {
         partition_reader_release(&fetch->reader);
         call_fail(call, "a fetch needs more memory than a request may take");

@@ -34,6 +34,7 @@ struct fetch_session {
     int32_t id;
     int32_t epoch; /* expected of the next request */
     bool topic_ids;
+    bool is_privileged;
     int64_t used_ms;
     struct watch *watch; /* NULL: a consumer's, who looks at all partitions */
     struct list partitions;
@@ -151,6 +152,7 @@ static struct fetch_session *session_new(const struct fetch_context *context)
     list_init(&session->partitions);
     list_init(&session->link);
     session->topic_ids = context->topic_ids;
+    session->is_privileged = context->is_privileged;
     session->by_key = hashmap_new();
     session->watch = context->is_replica ? watch_new() : NULL;
     if (session->by_key != NULL && (session->watch != NULL || !context->is_replica))
@@ -413,19 +415,24 @@ static void drop_dead_replicas(struct fetch_sessions *sessions)
     }
 }
 
-static bool make_session_room(struct fetch_sessions *sessions)
+/* Evicts a session that has been idle for long or, for a follower, the consumer's used least recently. */
+static bool make_session_room(struct fetch_sessions *sessions, bool is_privileged)
 {
-    struct fetch_session *oldest;
+    int64_t now_ms = clock_monotonic_us(sessions->clock) / 1000;
 
     if (sessions->count < sessions->slots_max)
         return true;
-    if (list_is_empty(&sessions->sessions))
-        return false;
-    oldest = CONTAINER_OF(sessions->sessions.next, struct fetch_session, link);
-    if (clock_monotonic_us(sessions->clock) / 1000 - oldest->used_ms < EVICTION_IDLE_MS)
-        return false;
-    sessions_drop(sessions, oldest);
-    return true;
+    LIST_FOR_EACH (link, &sessions->sessions) {
+        struct fetch_session *session = CONTAINER_OF(link, struct fetch_session, link);
+
+        if (now_ms - session->used_ms >= EVICTION_IDLE_MS || (is_privileged && !session->is_privileged)) {
+            sessions_drop(sessions, session);
+            return true;
+        }
+        if (!is_privileged)
+            break;
+    }
+    return false;
 }
 
 static int32_t unused_id(struct fetch_sessions *sessions)
@@ -460,7 +467,8 @@ static int32_t create_session(struct fetch_sessions *sessions, const struct fetc
     struct fetch_session *session;
 
     drop_dead_replicas(sessions);
-    if (count == 0 || count > FETCH_SESSION_PARTITIONS_MAX || !make_session_room(sessions))
+    if (count == 0 || count > FETCH_SESSION_PARTITIONS_MAX ||
+        !make_session_room(sessions, context->is_privileged))
         return NO_SESSION;
     session = session_new(context);
     if (session == NULL)

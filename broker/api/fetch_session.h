@@ -45,6 +45,7 @@ struct fetch_context {
     bool new_session; /* a session is made when the answer is */
     bool topic_ids;   /* version 13 and later */
     bool is_replica;
+    bool is_privileged; /* set by the caller for an authorized follower: it may evict a consumer's session */
     int32_t session_id;
     int32_t session_epoch;    /* of the session after this request */
     struct fetch_want *wants; /* in the arena, in the order to serve them */

@@ -27,6 +27,7 @@
 struct client {
     int16_t version;
     bool is_replica;
+    bool is_privileged;
     int32_t session_id;
     int32_t epoch;
 };
@@ -109,6 +110,7 @@ static struct fetch_context begin(const struct client *client, const char *wants
                                                        .partitions_count = 1};
     }
     assert_int_equal(fetch_session_begin(sessions, &request, client->version, arena, &context), PST_OK);
+    context.is_privileged = client->is_privileged;
     return context;
 }
 
@@ -284,6 +286,27 @@ static void a_full_cache_gives_up_only_what_was_idle_for_long(void **state)
     assert_string_equal(fetch(&clients[1], "", NULL), "error 70");
 }
 
+static void followers_evict_consumers_but_not_each_other(void **state)
+{
+    struct client consumers[SLOTS];
+    struct client followers[SLOTS + 1];
+
+    (void)state;
+    for (int i = 0; i < SLOTS; i++) {
+        consumers[i] = (struct client){.version = BY_NAME};
+        assert_string_equal(fetch(&consumers[i], "a0@0", NULL), "a0");
+    }
+    for (int i = 0; i <= SLOTS; i++) {
+        followers[i] = (struct client){.version = BY_NAME, .is_privileged = true};
+        assert_string_equal(fetch(&followers[i], "a0@0", NULL), "a0");
+        assert_int_equal(followers[i].session_id != 0, i < SLOTS);
+    }
+    for (int i = 0; i < SLOTS; i++) {
+        assert_string_equal(fetch(&consumers[i], "", NULL), "error 70");
+        assert_string_equal(fetch(&followers[i], "", NULL), "");
+    }
+}
+
 static void clients_from_before_sessions_get_none(void **state)
 {
     struct client client = {.version = 6};
@@ -390,6 +413,7 @@ int main(void)
         TEST(a_session_may_go_or_move_on_while_a_fetch_waits),
         TEST(a_session_ends_when_its_client_wants_it),
         TEST(a_full_cache_gives_up_only_what_was_idle_for_long),
+        TEST(followers_evict_consumers_but_not_each_other),
         TEST(clients_from_before_sessions_get_none),
         TEST(replicas_look_only_at_what_has_changed),
         TEST(a_replica_that_stays_away_is_forgotten),
