@@ -587,13 +587,15 @@ void api_handle_fetch(struct call *call)
     fetch->hints.call = call;
     fetch->replica_id = fetch_replica_id(request, call->version);
     fetch->broker_epoch = request->replica_state.replica_epoch;
-    if (fetch->replica_id >= 0)
-        call->throttle.client = NULL; /* brokers have no quota among themselves */
-    prepare_rack(fetch, request);
-    prepare_reader(fetch, request);
     fetch->refused = fetch->replica_id >= 0 &&
                      call_authorize(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME) != KAFKA_NONE;
     fetch->context.is_privileged = fetch->replica_id >= 0 && !fetch->refused;
+    if (fetch->context.is_privileged) { /* client quotas do not apply between brokers */
+        quota_client_unref(call->throttle.client);
+        call->throttle.client = NULL;
+    }
+    prepare_rack(fetch, request);
+    prepare_reader(fetch, request);
     if (!add_fetch_parts(fetch, fetch->context.wants, fetch->context.want_count)) {
         partition_reader_release(&fetch->reader);
         call_fail(call, "a fetch needs more memory than a request may take");
