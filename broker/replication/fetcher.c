@@ -18,6 +18,7 @@
 
 #define REQUEST_BYTES_MAX        (256u << 20)
 #define VERSION_OF_REPLICA_STATE 15
+#define TRANSIENT_FAILURES_MAX   10 /* about five seconds with the default backoff */
 
 /* What the next or present request is about. */
 enum question {
@@ -406,6 +407,44 @@ static void hold_throttled(struct fetcher *fetcher, struct partition *partition,
         followed_hold(&fetcher->set, followed, fetcher_now_us(fetcher) + wait_us);
 }
 
+/* These errors are normal for a moment after an election or in a new topic. */
+static bool is_transient_fetch_error(int16_t error)
+{
+    return error == KAFKA_NOT_LEADER_OR_FOLLOWER || error == KAFKA_UNKNOWN_LEADER_EPOCH ||
+           error == KAFKA_FENCED_LEADER_EPOCH || error == KAFKA_UNKNOWN_TOPIC_ID ||
+           error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION || error == KAFKA_INCONSISTENT_TOPIC_ID ||
+           error == KAFKA_OFFSET_OUT_OF_RANGE || error == KAFKA_OFFSET_NOT_AVAILABLE;
+}
+
+static const char *fetch_error_help(int16_t error)
+{
+    switch (error) {
+    case KAFKA_TOPIC_AUTHORIZATION_FAILED:
+    case KAFKA_CLUSTER_AUTHORIZATION_FAILED:
+        return "allow this broker's principal CLUSTER_ACTION on the cluster";
+    case KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE:
+        return "Penstock cannot copy records from tiered storage: reassign this replica to an Apache Kafka "
+               "broker";
+    default:
+        return "see the leader's log";
+    }
+}
+
+/* Logs an error of one partition once, and a transient one only when it persists. */
+static void log_fetch_error(const struct fetcher *fetcher, struct followed *followed,
+                            const struct partition *partition, int16_t error)
+{
+    if (error == followed->logged_error ||
+        (is_transient_fetch_error(error) && followed->failures < TRANSIENT_FAILURES_MAX))
+        return;
+    followed->logged_error = error;
+    if (error != KAFKA_NONE)
+        LOG_WARN("replication.fetch.failed",
+                 "topic=%s partition=%d leader=%d error=%s effect=\"this replica falls behind\" help=\"%s\"",
+                 partition->topic, partition->index, fetcher->leader, kafka_error_name(error),
+                 fetch_error_help(error));
+}
+
 static void take_fetched(struct fetcher *fetcher, struct fetched *fetched)
 {
     struct followed *followed = followed_find(&fetcher->set, &fetched->topic_id, fetched->index);
@@ -418,6 +457,7 @@ static void take_fetched(struct fetcher *fetcher, struct fetched *fetched)
         followed_drop(&fetcher->set, followed);
         return;
     }
+    log_fetch_error(fetcher, followed, partition, fetched->answer.error);
     if (fetcher->question == RECORDS) {
         fetched->answer.leader_epoch = followed->asked.leader_epoch;
         fetched->answer.offset = followed->asked.offset;

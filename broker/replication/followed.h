@@ -20,6 +20,7 @@ struct followed {
     int64_t leader_end;           /* while it is lost */
     int64_t resume_us;            /* while it is paused */
     unsigned failures;            /* one after the other */
+    int16_t logged_error;         /* the error that was logged last; 0 after a good response */
     bool in_session;
     bool is_offered; /* the other fetcher knows that it is to take it over */
 };
