@@ -21,11 +21,28 @@ static void refuse_replicated(struct log_replicated *append, enum append_outcome
     append->text = text;
 }
 
-/* How many bytes are whole batches that may be appended; what is wrong after them says the outcome.  Without
- * lock: the CRCs take most of the time. */
-static size_t check_received(struct log_replicated *append)
+/* Whether a message of format 0 or 1 begins here: it may be shorter than a batch's header. */
+static bool is_old_format(const uint8_t *at, size_t length)
+{
+    const size_t magic_at = offsetof(struct record_batch_header, magic);
+    const uint32_t message_bytes_min = 14;
+    uint32_t message_bytes;
+
+    if (length <= magic_at || at[magic_at] >= RECORD_BATCH_MAGIC)
+        return false;
+    message_bytes = load_be32(at + offsetof(struct record_batch_header, length));
+    return message_bytes >= message_bytes_min && message_bytes <= length - RECORD_BATCH_LOG_OVERHEAD;
+}
+
+/* Returns how many bytes are whole batches that may be appended; the first problem after them sets the
+ * outcome. Runs without the lock, because the CRCs take most of the time.
+ *
+ * The CRC covers neither the base offset nor the leader epoch.  A batch in which one of them jumps ahead is
+ * therefore left out if the next batch contradicts it. */
+static size_t check_received(struct log_replicated *append, int64_t end_offset, int32_t latest_epoch)
 {
     struct received rest = {append->bytes, append->bytes + append->size_bytes};
+    const uint8_t *jumped = NULL; /* the previous batch, if it jumped ahead */
     int32_t epoch = NO_EPOCH;
     int64_t next_offset = 0;
 
@@ -34,10 +51,15 @@ static size_t check_received(struct log_replicated *append)
         struct record_batch_info info;
         enum pst_status status = record_batch_read_header(rest.at, left, &info);
 
-        if (status == PST_TRUNCATED || (status == PST_OK && info.size_bytes > left))
+        if (is_old_format(rest.at, left))
+            refuse_replicated(
+                append, APPEND_CORRUPT,
+                "the leader has messages in format 0 or 1 here, which Penstock cannot store: keep "
+                "this replica on Apache Kafka until retention or DeleteRecords has removed them");
+        else if (status == PST_TRUNCATED || (status == PST_OK && info.size_bytes > left))
             break; /* an answer ends where its size is reached */
-        if (status != PST_OK)
-            refuse_replicated(append, APPEND_CORRUPT, "no batch, or one older than format 2");
+        else if (status != PST_OK)
+            refuse_replicated(append, APPEND_CORRUPT, "the header of the batch is damaged");
         else if (info.leader_epoch > append->leader_epoch)
             break; /* its sender has truncated and changed hands since it was asked */
         else if (!record_batch_crc_fits(rest.at, info.size_bytes))
@@ -49,11 +71,16 @@ static size_t check_received(struct log_replicated *append)
             refuse_replicated(append, APPEND_INVALID_RECORD, "the leader epochs of the batches fall");
         if (append->outcome != APPEND_OK)
             break;
-        next_offset = info.last_offset + 1;
+        jumped = info.base_offset > end_offset || (latest_epoch >= 0 && info.leader_epoch > latest_epoch)
+                     ? rest.at
+                     : NULL;
+        end_offset = next_offset = info.last_offset + 1;
         if (info.leader_epoch >= 0)
-            epoch = info.leader_epoch;
+            latest_epoch = epoch = info.leader_epoch;
         rest.at += info.size_bytes;
     }
+    if (jumped != NULL && append->outcome == APPEND_INVALID_RECORD)
+        rest.at = jumped;
     return (size_t)(rest.at - append->bytes);
 }
 
@@ -172,7 +199,7 @@ void log_append_replicated(struct log *log, struct log_replicated *append)
 
     append->outcome = APPEND_OK;
     append->text = NULL;
-    rest.end = rest.at + check_received(append);
+    rest.end = rest.at + check_received(append, log->end_offset, log_latest_epoch(log));
     if (next_received(&rest, &first)) {
         if (begins_earlier(log, &first))
             status = log_restart(log, first.base_offset);

@@ -88,8 +88,8 @@ static enum follow_outcome append_answer(struct partition *partition, struct log
     if (answer->records_length == 0)
         return FOLLOW_ON;
     log_append_replicated(log, &append);
-    if (append.outcome == APPEND_OK)
-        return FOLLOW_ON;
+    if (append.outcome == APPEND_OK) /* without progress the leader would send the same bytes at once */
+        return append.end_offset == answer->offset ? FOLLOW_LATER : FOLLOW_ON;
     if (append.outcome == APPEND_MOVING)
         return FOLLOW_LATER;
     LOG_WARN("partition.follow.failed",

@@ -290,6 +290,45 @@ static void what_is_not_replicated_holds_everything_back(void **state)
     log_fixture_free(&fixture);
 }
 
+/* The CRC does not cover these two fields: only the next batch shows the damage. */
+static void a_batch_with_a_damaged_offset_or_epoch_is_not_stored(void **state)
+{
+    (void)state;
+    for (int in_epoch = 0; in_epoch < 2; in_epoch++) {
+        struct answer answer = {.size_bytes = 0};
+        struct log_replicated append = {.bytes = answer.bytes, .leader_epoch = 9};
+        struct log_fixture fixture;
+
+        add_to(&answer, 0, 1);
+        add_to(&answer, in_epoch ? 3 : 3 + 256, in_epoch ? 5 : 1);
+        add_to(&answer, 6, 1);
+        append.size_bytes = answer.size_bytes;
+        log_fixture_init(&fixture);
+        log_fixture_open(&fixture, true, 0);
+        log_append_replicated(fixture.log, &append);
+        assert_int_equal(append.outcome, APPEND_INVALID_RECORD);
+        assert_int_equal(append.end_offset, 3);
+        assert_int_equal(log_latest_epoch(fixture.log), 1);
+        log_fixture_free(&fixture);
+    }
+}
+
+static void a_short_message_of_an_old_format_is_named(void **state)
+{
+    const uint8_t message[34] = {[11] = 22, [16] = 1};
+    struct log_replicated append = {.bytes = message, .size_bytes = sizeof message};
+    struct log_fixture fixture;
+
+    (void)state;
+    log_fixture_init(&fixture);
+    log_fixture_open(&fixture, true, 0);
+    log_append_replicated(fixture.log, &append);
+    assert_int_equal(append.outcome, APPEND_CORRUPT);
+    assert_non_null(strstr(append.text, "format 0 or 1"));
+    assert_int_equal(append.end_offset, 0);
+    log_fixture_free(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -300,6 +339,8 @@ int main(void)
         cmocka_unit_test(an_empty_log_begins_where_the_first_batch_does),
         cmocka_unit_test(a_follower_has_the_leaders_files),
         cmocka_unit_test(what_is_not_replicated_holds_everything_back),
+        cmocka_unit_test(a_batch_with_a_damaged_offset_or_epoch_is_not_stored),
+        cmocka_unit_test(a_short_message_of_an_old_format_is_named),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
