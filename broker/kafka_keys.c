@@ -59,6 +59,7 @@ static const struct {
     {"sasl.oauthbearer.scope", NULL},
     {"sasl.oauthbearer.token.endpoint.url", NULL},
 
+    {"metadata.log.dir", "without effect: __cluster_metadata-0 must be in one of log.dirs"},
     {"sasl.kerberos.", "without effect: there is no GSSAPI"},
     {"delegation.token.", "without effect: there are no delegation tokens"},
 };

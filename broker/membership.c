@@ -15,6 +15,7 @@
 #include "common/logger.h"
 #include "protocol/error_codes.h"
 
+#include <dirent.h>
 #include <semaphore.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -28,24 +29,56 @@ static bool logs_have_room(void *arg, unsigned partition_count)
     return log_manager_has_room(broker->api.logs, partition_count);
 }
 
+static bool has_metadata(const struct log_dir *dir)
+{
+    char *path;
+    bool found;
+
+    if (log_dir_is_offline(dir) || asprintf(&path, "%s/%s", log_dir_path(dir), METADATA_DIR_NAME) < 0)
+        return false;
+    found = access(path, F_OK) == 0;
+    free(path);
+    return found;
+}
+
 /* The directory that holds the metadata; a new broker takes the first.  NULL: it may be in one that is
  * offline.
  */
 static const struct log_dir *metadata_dir(const struct log_manager *logs)
 {
     for (unsigned i = 0; i < log_manager_dir_count(logs); i++) {
-        const struct log_dir *dir = log_manager_dir(logs, i);
-        char *path;
-        bool found;
-
-        if (log_dir_is_offline(dir) || asprintf(&path, "%s/%s", log_dir_path(dir), METADATA_DIR_NAME) < 0)
-            continue;
-        found = access(path, F_OK) == 0;
-        free(path);
-        if (found)
-            return dir;
+        if (has_metadata(log_manager_dir(logs, i)))
+            return log_manager_dir(logs, i);
     }
     return log_manager_is_complete(logs) ? log_manager_dir(logs, 0) : NULL;
+}
+
+/* A standalone broker that began a new metadata log would rename every partition that it finds to -stray. */
+static bool refuse_partitions_without_metadata(const struct log_manager *logs, struct buf *messages)
+{
+    bool found = false;
+
+    for (unsigned i = 0; i < log_manager_dir_count(logs) && !found; i++) {
+        const char *path = log_dir_path(log_manager_dir(logs, i));
+        DIR *folder = opendir(path);
+        const struct dirent *entry;
+        struct str topic;
+        int32_t partition;
+
+        if (folder == NULL)
+            continue;
+        while (!found && (entry = readdir(folder)) != NULL)
+            found = (entry->d_type == DT_DIR || entry->d_type == DT_UNKNOWN) &&
+                    log_dir_name_parse(str_of(entry->d_name), &topic, &partition);
+        if (found)
+            buf_printf(messages,
+                       "error: log.dirs: %s has the partition %s, but no directory has " METADATA_DIR_NAME
+                       ". Restore that folder, or move it here from Kafka's metadata.log.dir. For a new "
+                       "broker, use an empty directory\n",
+                       path, entry->d_name);
+        closedir(folder);
+    }
+    return found;
 }
 
 /* Earlier releases were alone whatever the options said, and a directory keeps the promises made in it. */
@@ -87,6 +120,9 @@ static enum pst_status open_broker_metadata(struct broker *broker, struct buf *m
                         "error: log.dirs: the metadata may be in a directory that cannot be used\n");
         return PST_OFFLINE;
     }
+    if (broker->cluster.peers == NULL && !has_metadata(dir) &&
+        refuse_partitions_without_metadata(broker->api.logs, messages))
+        return PST_INVALID;
     settings.dir = log_dir_path(dir);
     settings.directory = log_dir_id(dir);
     if (broker->cluster.peers != NULL && metadata_was_alone(settings.dir, broker->api.node_id))

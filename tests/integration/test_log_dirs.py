@@ -300,6 +300,10 @@ def without_its_metadata_it_does_not_start():
         raise AssertionError("it started")
     os.remove(metadata)
     os.rename(metadata + "x", metadata)
+    os.rename(metadata + "/__cluster_metadata-0", TMP + "/elsewhere")  # as with Kafka's metadata.log.dir
+    refused = subprocess.run(broker.command(), capture_output=True, text=True, timeout=60)
+    assert refused.returncode != 0 and "no directory has __cluster_metadata-0" in refused.stderr, refused
+    os.rename(TMP + "/elsewhere", metadata + "/__cluster_metadata-0")
     broker.start()
     assert broker.client().fetch("c", 0)[:2] == (0, 1)
 
