@@ -244,28 +244,28 @@ class Faults:
     def break_links(self, how: str, outgoing: bool, incoming: bool) -> None:
         """Cuts off a broker that leads nothing and still reaches the controllers: the other two have to go on.
 
-        If a busy machine makes the leader miss its heartbeats just then, the controllers may elect the broker that is cut off.
-        The protocol allows that, so it counts as a violation only when it happens three times in a row."""
+        The leader has to stay, too. A busy machine can make it miss its heartbeats just then, and the controllers may even elect the
+        broker that is cut off. The protocol allows that, so a new leader is a violation only when it appears five times in a row."""
         bed, (leader, victim, _) = self.bed, self.shuffled()
         links = [link for (source, target), link in bed.links.items() if outgoing and source == victim or incoming and target == victim]
 
-        def usurped() -> bool:
-            return any(part["leaderId"] == victim for (topic, _), part in bed.partitions().items() if topic == "plain")
+        def deposed() -> bool:
+            return any(part["leaderId"] != leader for (topic, _), part in bed.partitions(leader).items() if topic == "plain")
 
-        for _ in range(3):
+        for _ in range(5):
             bed.make_leader(leader)
             say("%s connections %s broker %d" % (how, "from and to" if outgoing and incoming else "from" if outgoing else "to", victim))
             for link in links:
                 getattr(link, how)()
             time.sleep(1)
-            bed.wait_for_progress(self.writers(), "while broker %d is cut off" % victim, usurped)
-            excused = bed.wait(lambda: [usurped()], "metadata")[0]
+            bed.wait_for_progress(self.writers(), "while broker %d is cut off" % victim, deposed)
+            excused = bed.wait(lambda: [deposed()], "metadata")[0]
             for link in links:
                 link.mend()
             if not excused:
                 return
             bed.wait_until_in_sync()
-        raise Violation("broker %d was cut off three times, and each time it took the leadership from a healthy broker" % victim)
+        raise Violation("broker %d was cut off five times, and each time the healthy broker %d lost its leadership" % (victim, leader))
 
     @fault("links")
     def refuse_both_ways(self) -> None:
