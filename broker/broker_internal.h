@@ -26,6 +26,7 @@ struct broker {
     struct health health;
     struct admin admin;
     struct http_server *http; /* NULL: not configured */
+    bool has_unreported_loss; /* the logs have lost records, and the controllers may not know */
     uint64_t failed_dirs;     /* that the controllers know of, a bit for each */
 };
 

@@ -324,6 +324,31 @@ static enum pst_status begin_replication(struct broker *broker)
     return status == PST_OK ? follow_metadata(broker, cluster_follow, &broker->cluster) : status;
 }
 
+static void registered_as_unclean(struct metadata_intent *intent)
+{
+    struct metadata_start *start = CONTAINER_OF(intent, struct metadata_start, intent);
+
+    if (intent->error != KAFKA_NONE) {
+        buf_printf(start->messages, "error: registering with the metadata: %s\n", intent->error_text);
+        end_metadata_start(start, status_of_intent(start->broker, intent));
+        return;
+    }
+    start->broker->has_unreported_loss = false;
+    epochs_settled(start);
+}
+
+/* Logs can be opened only with current metadata, and so after a registration.  Its claim of a clean shutdown
+ * has no effect while the broker is fenced; a second incarnation withdraws the claim before that ends. */
+static void register_as_unclean(struct metadata_start *start)
+{
+    LOG_WARN("cluster.unclean",
+             "reason=\"the last stop was clean, but records may be missing from the logs\" "
+             "effect=\"the broker registers again as after a crash, which takes one session timeout\"");
+    start->registration.previous_broker_epoch = -1;
+    start->intent.done = registered_as_unclean;
+    metadata_register(start->broker->api.metadata, &start->registration, &start->intent);
+}
+
 /* The broker is still fenced, and the controllers know which replicas they must not elect. */
 static void replicas_reported(void *arg, const char *error)
 {
@@ -335,6 +360,11 @@ static void replicas_reported(void *arg, const char *error)
         end_metadata_start(start, PST_CLOSED);
         return;
     }
+    if (start->broker->has_unreported_loss && start->registration.previous_broker_epoch >= 0) {
+        register_as_unclean(start);
+        return;
+    }
+    start->broker->has_unreported_loss = false;
     epochs_settled(start);
 }
 
@@ -351,8 +381,10 @@ static void broker_registered(struct metadata_intent *intent)
     }
     if (broker->api.peers != NULL)
         status = begin_replication(broker);
-    if (status == PST_OK)
+    if (status == PST_OK) {
         status = replicas_load(&broker->replicas);
+        broker->has_unreported_loss = status != PST_OK || broker->replicas.has_lost_records;
+    }
     if (status == PST_OK && broker->api.peers != NULL)
         status = follow_metadata(broker, fetchers_follow, broker->cluster.fetchers);
     if (status == PST_OK)
@@ -503,6 +535,7 @@ void broker_leave(struct broker *broker, int64_t timeout_ms)
     }
     /* One that has not registered has changed nothing since the last stop. */
     epoch = metadata_broker_epoch(broker->api.metadata);
-    log_manager_set_broker_epoch(broker->api.logs,
-                                 epoch >= 0 ? epoch : log_manager_last_broker_epoch(broker->api.logs));
+    if (epoch < 0)
+        epoch = log_manager_last_broker_epoch(broker->api.logs);
+    log_manager_set_broker_epoch(broker->api.logs, broker->has_unreported_loss ? -1 : epoch);
 }

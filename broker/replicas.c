@@ -96,9 +96,35 @@ static uint8_t reported_faults(const struct replicas *replicas, const struct met
     return mark == MARK_GAPS ? PARTITION_HAS_GAPS : mark == MARK_INCOMPLETE ? PARTITION_INCOMPLETE : 0;
 }
 
+/* What opening the log of a replica that existed before has found, as enum partition_fault. */
+static uint8_t found_faults(struct replicas *replicas, struct str topic,
+                            const struct metadata_partition *partition)
+{
+    static const char *const reasons[] = {
+        [LOG_LOSS_TAIL] = "its log ends earlier than at the last stop",
+        [LOG_LOSS_GAPS] = "a segment is missing, or shorter than at the last stop",
+        [LOG_LOSS_FOLDER] = "no log directory has its folder",
+    };
+    enum log_loss loss = log_manager_loss(replicas->env->logs, topic, partition->index);
+    int32_t node_id = replicas->env->node_id;
+
+    if (loss == LOG_LOSS_NONE || partition->replica_count == 1)
+        return 0;
+    /* A topic that was created while this broker was down has no folder either, and does not count on it. */
+    replicas->has_lost_records |= loss == LOG_LOSS_TAIL || loss == LOG_LOSS_GAPS ||
+                                  metadata_ids_have(partition->isr, partition->isr_count, node_id) ||
+                                  metadata_ids_have(partition->eligible, partition->eligible_count, node_id);
+    if (loss == LOG_LOSS_UNKNOWN)
+        return 0;
+    LOG_WARN("partition.incomplete", "topic=%.*s partition=%d reason=\"%s\"", STR_FORMAT(topic),
+             partition->index, reasons[loss]);
+    return loss == LOG_LOSS_GAPS ? PARTITION_HAS_GAPS : PARTITION_INCOMPLETE;
+}
+
+/* is_new: the replica was assigned to this broker just now. */
 static void add_replica(struct replicas *replicas, const struct metadata_image *image,
                         const struct metadata_topic *topic, int32_t index, int32_t min_in_sync,
-                        struct log *log)
+                        struct log *log, bool is_new)
 {
     struct str name = metadata_topic_name(topic);
     struct partition *partition = partition_new(replicas->partitions, name, &topic->id, index, log);
@@ -106,7 +132,9 @@ static void add_replica(struct replicas *replicas, const struct metadata_image *
     if (partition == NULL)
         goto fail;
     if (replicas->partitions != NULL)
-        atomic_store(&partition->faults, reported_faults(replicas, topic->partitions[index]));
+        atomic_store(&partition->faults,
+                     reported_faults(replicas, topic->partitions[index]) |
+                         (is_new ? 0 : found_faults(replicas, name, topic->partitions[index])));
     partition_assign(partition, topic->partitions[index], min_in_sync);
     note_throttled(replicas, image, partition);
     if (registry_add(replicas->env->registry, partition) == PST_OK)
@@ -212,7 +240,8 @@ static unsigned add_range(struct replicas *replicas, const struct metadata_image
             resolve_topic(replicas, image, name, &config, &min_in_sync);
             open_missing_logs(replicas, topic, range, before, &config, replicas->serving);
         }
-        add_replica(replicas, image, topic, i, min_in_sync, log_manager_find(replicas->env->logs, name, i));
+        add_replica(replicas, image, topic, i, min_in_sync, log_manager_find(replicas->env->logs, name, i),
+                    replicas->serving);
     }
     return added;
 }
@@ -331,7 +360,7 @@ static bool open_missing_of(void *arg, const struct metadata_topic *topic)
         partition_unref(partition);
         if (!missing)
             continue;
-        add_replica(replicas, loading->image, topic, i, min_in_sync, log);
+        add_replica(replicas, loading->image, topic, i, min_in_sync, log, false);
         if (replicas->fetchers != NULL)
             fetchers_follow_made(replicas->fetchers, topic, i, i + 1);
     }

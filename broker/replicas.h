@@ -22,6 +22,7 @@ struct replicas {
     struct fetchers *fetchers;    /* they look for a partition when the metadata changes; NULL: alone */
     _Atomic bool logs_missing;    /* some could not be created for lack of space */
     _Atomic int64_t reopen_at_us; /* when those that failed for other reasons are tried again; monotonic */
+    bool has_lost_records;        /* loading has disproved a clean shutdown */
     bool serving;                 /* the logs in the directories are open */
     struct list unmade;           /* partitions of large topics, in the order they are made */
     struct worker_job making;     /* queued unless that is empty */

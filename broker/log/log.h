@@ -90,6 +90,7 @@ struct log_opening {
     int64_t high_watermark_checkpoint; /* 0 or below: none */
     int32_t leader_epoch;              /* recorded in the epoch cache at the first append */
     _Atomic int64_t *verified_bytes;   /* a recovery counts there what it has read; NULL: nobody looks */
+    int64_t *cut_bytes; /* a recovery adds what it cuts off the ends of segments; may be NULL */
 };
 
 /* Opens, recovers if the stop was not clean (cutting a torn tail durably), leaves the log ready to append.

@@ -138,6 +138,7 @@ static enum pst_status prepare_dir(struct log_manager *manager, struct manager_d
         return status;
     dir->clean = clean_shutdown_exists(log_dir_path(dir->dir));
     dir->broker_epoch = clean_shutdown_epoch(log_dir_path(dir->dir));
+    log_sizes_load(dir);
     resume_deletions(manager, dir);
     return PST_OK;
 }
@@ -153,6 +154,7 @@ void log_manager_begin(struct log_manager *manager)
         if (!log_dir_is_offline(dir) &&
             clean_shutdown_remove(manager->env.files, log_dir_path(dir)) != PST_OK)
             log_dir_fail(dir, "the marker of a clean stop cannot be removed");
+        log_sizes_remove(manager, &manager->dirs[i]);
     }
 }
 

@@ -28,13 +28,15 @@ struct load_job {
     struct log_identity identity;
     struct log_known known;
     struct log *log;
+    bool had_folder;
+    enum log_loss loss;
     enum pst_status status;
     char *text;
     struct load_job *next; /* finished */
 };
 
 /* The path and what the checkpoints say of it; the path is the caller's. */
-static enum pst_status describe_opening(const struct load_job *job, struct log_opening *ret, char **ret_path)
+static enum pst_status describe_opening(struct load_job *job, struct log_opening *ret, char **ret_path)
 {
     const struct manager_dir *home = &job->manager->dirs[job->dir];
     struct str topic = job->identity.topic;
@@ -51,7 +53,8 @@ static enum pst_status describe_opening(const struct load_job *job, struct log_o
                                 .cleaner_checkpoint = -1,
                                 .leader_epoch = job->known.leader_epoch};
     /* of one that is made now the checkpoints say what a deleted one of that name was */
-    if (job->name != NULL || access(*ret_path, F_OK) == 0) {
+    job->had_folder = job->name != NULL || access(*ret_path, F_OK) == 0;
+    if (job->had_folder) {
         ret->recovery_point = offset_checkpoint_find(home->recovery_points, topic, partition);
         ret->log_start_checkpoint = offset_checkpoint_find(home->start_offsets, topic, partition);
         ret->cleaner_checkpoint = offset_checkpoint_find(home->cleaned_offsets, topic, partition);
@@ -62,16 +65,33 @@ static enum pst_status describe_opening(const struct load_job *job, struct log_o
     return PST_OK;
 }
 
+static enum log_loss find_loss(const struct load_job *job, const struct log_opening *opening,
+                               int64_t cut_bytes)
+{
+    const struct offset_checkpoint *sizes = job->manager->dirs[job->dir].sizes;
+
+    if (!job->had_folder)
+        return LOG_LOSS_FOLDER;
+    if (sizes != NULL && log_size_bytes(job->log) + cut_bytes <
+                             offset_checkpoint_find(sizes, job->identity.topic, job->identity.partition))
+        return LOG_LOSS_GAPS;
+    if (opening->high_watermark_checkpoint > log_offsets(job->log).end || (opening->clean && cut_bytes > 0))
+        return LOG_LOSS_TAIL;
+    return opening->clean && opening->high_watermark_checkpoint < 0 ? LOG_LOSS_UNKNOWN : LOG_LOSS_NONE;
+}
+
 static void open_one(struct load_job *job, _Atomic int64_t *verified_bytes)
 {
     struct log_manager *manager = job->manager;
     struct log_opening opening;
+    int64_t cut_bytes = 0;
     char *path;
 
     job->status = describe_opening(job, &opening, &path);
     if (job->status != PST_OK)
         return;
     opening.verified_bytes = verified_bytes;
+    opening.cut_bytes = &cut_bytes;
     job->status = log_open(&manager->env, manager->dirs[job->dir].dir, &opening, &job->known.config,
                            &job->log, &job->text);
     free(path);
@@ -79,6 +99,7 @@ static void open_one(struct load_job *job, _Atomic int64_t *verified_bytes)
         return;
     if (opening.high_watermark_checkpoint > log_offsets(job->log).end)
         atomic_store(&manager->high_watermarks_fell, true);
+    job->loss = find_loss(job, &opening, cut_bytes);
     log_rest(job->log);
 }
 
@@ -268,7 +289,7 @@ static void open_step(struct load *load, struct load_job *job)
     open_one(job, &load->verified_bytes);
     if (job->status == PST_OK)
         job->status = log_manager_remember(job->manager, job->identity.topic, job->identity.partition,
-                                           job->dir, job->log);
+                                           job->dir, job->log, job->loss);
 }
 
 static enum pst_status add_job(struct load *load, unsigned dir, const char *name)
@@ -537,7 +558,7 @@ static void keep_opened(struct log_manager *manager, struct load_job *opened)
         reserve_place(manager, job->dir, -1);
         if (job->status == PST_OK)
             job->status = log_manager_remember(manager, job->identity.topic, job->identity.partition,
-                                               job->dir, job->log);
+                                               job->dir, job->log, job->loss);
         deleted_before |=
             job->status == PST_OK && offset_checkpoint_find(manager->dirs[job->dir].recovery_points,
                                                             job->identity.topic, job->identity.partition) > 0;
@@ -583,4 +604,21 @@ void log_manager_open(struct log_manager *manager, struct str topic, const struc
     opening_destroy(&opening);
     sync_parents(manager, opened);
     keep_opened(manager, opened);
+}
+
+enum log_loss log_manager_loss(struct log_manager *manager, struct str topic, int32_t partition)
+{
+    char name[LOG_NAME_BYTES_MAX];
+    const struct manager_log *entry;
+
+    pthread_mutex_lock(&manager->mutex);
+    entry = hashmap_get(manager->logs, log_name(topic, partition, name));
+    pthread_mutex_unlock(&manager->mutex);
+    if (entry != NULL)
+        return entry->loss;
+    for (unsigned i = 0; i < manager->dir_count; i++) {
+        if (log_dir_is_offline(manager->dirs[i].dir) || has_partition(manager, i, topic, partition))
+            return LOG_LOSS_NONE;
+    }
+    return LOG_LOSS_FOLDER;
 }

@@ -45,6 +45,7 @@ static void manager_free(struct log_manager *manager)
         offset_checkpoint_free(manager->dirs[i].start_offsets);
         offset_checkpoint_free(manager->dirs[i].cleaned_offsets);
         offset_checkpoint_free(manager->dirs[i].high_watermarks);
+        offset_checkpoint_free(manager->dirs[i].sizes);
         log_dir_close(manager->dirs[i].dir);
     }
     trash_free(manager->env.trash);
@@ -160,7 +161,7 @@ void log_manager_entry_free(struct manager_log *entry)
 }
 
 enum pst_status log_manager_remember(struct log_manager *manager, struct str topic, int32_t partition,
-                                     unsigned dir, struct log *log)
+                                     unsigned dir, struct log *log, enum log_loss loss)
 {
     struct manager_log *entry = calloc(1, sizeof *entry);
     char name[LOG_NAME_BYTES_MAX];
@@ -173,6 +174,7 @@ enum pst_status log_manager_remember(struct log_manager *manager, struct str top
                                   .topic_length = topic.length,
                                   .partition = partition,
                                   .dir = dir,
+                                  .loss = loss,
                                   .copied_to = -1};
     if (entry->topic == NULL) {
         free(entry);
@@ -357,9 +359,13 @@ static enum pst_status leave_untouched(struct log_manager *manager)
     for (unsigned i = 0; i < manager->dir_count; i++) {
         const struct manager_dir *dir = &manager->dirs[i];
 
-        if (manager->broker_epoch >= 0 && manager->broker_epoch != dir->broker_epoch && dir->clean &&
-            !log_dir_is_offline(dir->dir) &&
-            clean_shutdown_write(manager->env.files, log_dir_path(dir->dir), manager->broker_epoch) != PST_OK)
+        if (manager->broker_epoch < 0 || manager->broker_epoch == dir->broker_epoch || !dir->clean ||
+            log_dir_is_offline(dir->dir))
+            continue;
+        if (dir->sizes != NULL)
+            log_sizes_save(manager, dir, dir->sizes);
+        log_sizes_remove(manager, dir);
+        if (clean_shutdown_write(manager->env.files, log_dir_path(dir->dir), manager->broker_epoch) != PST_OK)
             status = PST_IO;
     }
     manager_free(manager);
@@ -380,6 +386,7 @@ enum pst_status log_manager_close(struct log_manager *manager)
     if (!manager->has_begun)
         return leave_untouched(manager);
     checkpointed = log_manager_checkpoint(manager);
+    log_sizes_record(manager);
     log_manager_close_logs(manager);
     for (unsigned i = 0; i < manager->dir_count; i++) {
         const struct manager_dir *dir = &manager->dirs[i];

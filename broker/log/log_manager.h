@@ -144,6 +144,17 @@ bool log_manager_is_online(const struct log_manager *manager);
 /* Whether some directory that new partitions may come into has space for the files of so many.  Blocks. */
 bool log_manager_has_room(const struct log_manager *manager, unsigned partition_count);
 
+/* What opening a log has shown about the records that it had at the last stop. */
+enum log_loss {
+    LOG_LOSS_NONE,    /* nothing is known to be missing */
+    LOG_LOSS_UNKNOWN, /* the stop was clean, but left no checkpoint to compare this log with */
+    LOG_LOSS_TAIL,    /* it ends below its checkpointed high watermark, or was cut after a clean stop */
+    LOG_LOSS_GAPS,    /* its files are smaller than at a clean stop: records may be missing anywhere */
+    LOG_LOSS_FOLDER,  /* no directory had its folder: it is new, or lost entirely */
+};
+/* Also of a log that is not open, which is LOG_LOSS_FOLDER or LOG_LOSS_NONE.  Blocks. */
+enum log_loss log_manager_loss(struct log_manager *manager, struct str topic, int32_t partition);
+
 /* ---- finding ---- */
 
 /* NULL: not open.  Valid until log_manager_delete or _close. */

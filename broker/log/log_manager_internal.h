@@ -31,7 +31,8 @@ struct manager_dir {
     struct offset_checkpoint *start_offsets;
     struct offset_checkpoint *cleaned_offsets;
     struct offset_checkpoint *high_watermarks;
-    bool closed; /* all its logs, and everything is durable */
+    struct offset_checkpoint *sizes; /* of its logs at a clean stop, in bytes; NULL: not known */
+    bool closed;                     /* all its logs, and everything is durable */
     struct interrupted_move *moves;
     bool syncs_singly; /* no sync of the whole file system counts; files_bound's mutex, or the end */
 };
@@ -43,8 +44,9 @@ struct manager_log {
     size_t topic_length;
     int32_t partition;
     unsigned dir;
-    unsigned users; /* jobs that look at it; mutex */
-    bool cleaning;  /* or copied to another directory: one at a time; mutex */
+    enum log_loss loss; /* as found when it was opened */
+    unsigned users;     /* jobs that look at it; mutex */
+    bool cleaning;      /* or copied to another directory: one at a time; mutex */
     _Atomic int
         copied_to; /* index of that directory, whose checkpoints have the log too; -1: none; writer: mutex */
     _Atomic int64_t start_there; /* the log start that directory's checkpoint has at least */
@@ -114,7 +116,8 @@ struct str log_name(struct str topic, int32_t partition, char to[LOG_NAME_BYTES_
 void log_manager_report(const struct log_manager *manager, struct log_dir *dir, const char *text);
 /* Puts an open log into the table.  PST_NOMEM. */
 MUST_CHECK enum pst_status log_manager_remember(struct log_manager *manager, struct str topic,
-                                                int32_t partition, unsigned dir, struct log *log);
+                                                int32_t partition, unsigned dir, struct log *log,
+                                                enum log_loss loss);
 
 /* The entry of a log.  Mutex. */
 struct manager_log *log_manager_entry(struct log_manager *manager, const struct log *log);
@@ -151,5 +154,16 @@ void log_manager_plan_work(struct log_manager *manager);
 /* One checkpoint file of every online directory.  Blocks. */
 MUST_CHECK enum pst_status log_manager_write_checkpoints(struct log_manager *manager,
                                                          enum checkpoint_kind kind);
+
+/* ---- log_sizes.c.  All block ---- */
+
+void log_sizes_load(struct manager_dir *dir); /* once its broker_epoch is known */
+void log_sizes_remove(const struct log_manager *manager,
+                      const struct manager_dir *dir); /* the file that was loaded */
+/* Under the present broker epoch.  A failure, or NULL for `sizes`, is reported. */
+void log_sizes_save(const struct log_manager *manager, const struct manager_dir *dir,
+                    const struct offset_checkpoint *sizes);
+/* Saves the sizes of all open logs.  At a stop, when no other thread uses the manager. */
+void log_sizes_record(struct log_manager *manager);
 
 #endif

@@ -45,6 +45,7 @@ struct scan {
     int64_t replay_from;  /* producers know everything below */
     int64_t snapshot_offset;
     _Atomic int64_t *verified_bytes; /* NULL: nobody looks */
+    int64_t *cut_bytes;              /* may be NULL */
     bool has_snapshots;
     bool trusted;     /* found as a clean stop leaves it */
     bool epochs_lost; /* what is known of them contradicts the batches */
@@ -443,6 +444,8 @@ static enum pst_status verify_tail(struct scan *scan, unsigned first)
         /* made anew, maybe below the recovery point */
         if (status == PST_OK && txn_index_flush(segment->txns) != PST_OK)
             status = PST_IO;
+        if (cut && scan->cut_bytes != NULL)
+            *scan->cut_bytes += segment->size_bytes - scan->position;
         if (status == PST_OK && cut)
             status = cut_segment_tail(log, segment, scan->position);
         if (status == PST_OK && !next_follows(scan, i, was_sealed, cut)) {
@@ -591,8 +594,11 @@ static void note_first_timestamp(struct segment *segment)
 
 enum pst_status log_recover(struct log *log, const struct log_opening *opening, char **ret_text)
 {
-    struct scan scan = {
-        .log = log, .epoch = NO_EPOCH, .snapshot_offset = -1, .verified_bytes = opening->verified_bytes};
+    struct scan scan = {.log = log,
+                        .epoch = NO_EPOCH,
+                        .snapshot_offset = -1,
+                        .verified_bytes = opening->verified_bytes,
+                        .cut_bytes = opening->cut_bytes};
     const char *reason = NULL;
     struct listing listing = {0};
     int64_t start;

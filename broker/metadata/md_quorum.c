@@ -212,13 +212,15 @@ static void quorum_register(struct metadata *md, const struct metadata_registrat
                             struct metadata_intent *intent)
 {
     struct md_quorum *quorum = md_quorum_of(md);
-    int64_t dead_epoch =
-        registration->lock.st_ino == 0 ? -1 : incarnation_dead_epoch(quorum->copy_dir, &registration->lock);
+    int64_t dead_epoch = registration->lock.st_ino == 0 || quorum->has_answer
+                             ? -1
+                             : incarnation_dead_epoch(quorum->copy_dir, &registration->lock);
 
     /* Only one start tries: each attempt prolongs the session that a new incarnation waits for. */
     if (dead_epoch >= 0)
         incarnation_forget(md->settings.files, quorum->copy_dir);
     quorum->lock = registration->lock;
+    quorum->has_answer = quorum->is_caught_up = false;
     md_note_directories(md, registration);
     quorum->registering =
         (struct quorum_wait){.intent = intent, .is_over = registration_is_over, .until_us = INT64_MAX};

@@ -205,6 +205,8 @@ static bool fill_registration(struct member *member)
     const struct metadata_registration *from = member->registration;
     struct broker_registration_request *body = &member->registration_body;
 
+    free(member->listeners); /* of an earlier registration */
+    free(member->features);
     member->listeners = calloc(from->endpoint_count + 1, sizeof *member->listeners);
     member->features = calloc(SERVED_LEVELS, sizeof *member->features);
     if (member->listeners == NULL || member->features == NULL)
@@ -242,8 +244,11 @@ static void begin_registration(void *arg)
     member->stage = MEMBER_REGISTERING;
     member->register_by_us = reactor_now_us(reactor_of(member)) +
                              member->settings.options->initial_broker_registration_timeout_ms * 1000;
+    member->is_caught_up = false;
+    reactor_disarm(reactor_of(member), &member->timer);
     if (fill_registration(member)) {
-        send_registration(member);
+        if (!member->is_asking) /* else after the heartbeat */
+            send_registration(member);
         return;
     }
     snprintf(member->text, sizeof member->text, "out of memory");

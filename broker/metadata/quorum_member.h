@@ -44,8 +44,9 @@ struct member *member_new(const struct member_settings *settings); /* NULL: out 
 void member_free(struct member *member);                           /* after peers_stop.  NULL is fine */
 
 /* Registers a new incarnation.  Tries until initial.broker.registration.timeout.ms has passed.  The
- * registration is borrowed until on_registered.  dead_epoch: the broker epoch of a predecessor that is
- * provably dead, or -1.  If its session still lasts, it is fenced, so that other brokers take over at once.
+ * registration is borrowed until on_registered.  May be repeated after on_caught_up, but not after
+ * member_unfence.  dead_epoch: the broker epoch of a predecessor that is provably dead, or -1.  If its
+ * session still lasts, it is fenced, so that other brokers take over at once.
  */
 void member_register(struct member *member, const struct metadata_registration *registration,
                      int64_t dead_epoch);

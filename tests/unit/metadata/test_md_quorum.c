@@ -264,6 +264,20 @@ static void every_start_is_a_new_incarnation(void **state)
     assert_true(metadata_broker_epoch(f->md) > epoch);
 }
 
+static void a_fenced_broker_can_register_again(void **state)
+{
+    struct fixture *f = *state;
+    struct step step = {0};
+    int64_t epoch;
+
+    assert_int_equal(join(f), KAFKA_NONE);
+    epoch = metadata_broker_epoch(f->md);
+    controller_refuse(&f->controller, KAFKA_DUPLICATE_BROKER_REGISTRATION);
+    assert_int_equal(join(f), KAFKA_NONE);
+    assert_true(metadata_broker_epoch(f->md) > epoch);
+    assert_int_equal(take_step(f, &step, send_unfence), KAFKA_NONE);
+}
+
 static void a_registration_is_tried_again_while_an_old_session_lasts(void **state)
 {
     struct fixture *f = *state;
@@ -585,6 +599,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         ROW(a_broker_joins_serves_and_leaves),
         ROW(every_start_is_a_new_incarnation),
+        ROW(a_fenced_broker_can_register_again),
         ROW(a_registration_is_tried_again_while_an_old_session_lasts),
         ROW(a_refusal_says_what_helps),
         ROW(metadata_transactions_are_seen_whole_or_not_at_all),
