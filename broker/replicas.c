@@ -337,6 +337,7 @@ struct loading {
     const struct metadata_image *image;
     const struct metadata_topic *topic; /* of the last partition, with its settings */
     struct log_config config;
+    unsigned stray_count;
 };
 
 static bool open_missing_of(void *arg, const struct metadata_topic *topic)
@@ -547,8 +548,10 @@ static enum log_resolution resolve_log(void *arg, const struct log_identity *ide
         return LOG_UNKNOWN;
     if (topic == NULL || identity->partition >= topic->partition_count ||
         !has_replica(loading->replicas, topic->partitions[identity->partition]) ||
-        (!uuid_is_zero(&identity->topic_id) && !uuid_equal(&identity->topic_id, &topic->id)))
+        (!uuid_is_zero(&identity->topic_id) && !uuid_equal(&identity->topic_id, &topic->id))) {
+        loading->stray_count++;
         return LOG_STRAY;
+    }
     if (topic != loading->topic)
         resolve_topic(loading->replicas, loading->image, identity->topic, &loading->config, &min_in_sync);
     loading->topic = topic;
@@ -618,6 +621,13 @@ enum pst_status replicas_load(struct replicas *replicas)
         .resolve = resolve_log, .failed = log_failed, .progress = log_progress, .arg = &loading};
     enum pst_status status = log_manager_load(replicas->env->logs, &resolver);
 
+    if (replicas->partitions != NULL && loading.stray_count > 0 &&
+        log_manager_count(replicas->env->logs) == 0)
+        LOG_ERROR("partition.strays",
+                  "count=%u reason=\"the controllers know none of this broker's partitions\" "
+                  "effect=\"their folders were renamed to *-stray, and no record was deleted\" help=\"if the "
+                  "controllers have lost their metadata, see DISKS IN A CLUSTER in penstockd(8)\"",
+                  loading.stray_count);
     if (status == PST_OK)
         metadata_topic_each(loading.image, adopt_topic, &loading);
     metadata_release(loading.image);

@@ -113,13 +113,18 @@ static void load_job_free(struct load_job *job)
 /* ---- all, at the start ---- */
 
 /* Renames a directory that is not ours any more, out of the way of a new topic of that name. */
-static void set_aside(struct log_manager *manager, struct log_dir *dir, const char *path, const char *text)
+static void set_aside(struct log_manager *manager, struct log_dir *dir, const char *path, const char *reason)
 {
     char *to = log_dir_aside(path, "-stray");
+    char text[1024];
 
+    if (to != NULL && manager->env.files->rename(path, to) == 0)
+        snprintf(text, sizeof text, "partition %s was renamed to %s: %s", strrchr(path, '/') + 1,
+                 strrchr(to, '/') + 1, reason);
+    else
+        snprintf(text, sizeof text, "partition %s could not be renamed and is not served: %s",
+                 strrchr(path, '/') + 1, reason);
     log_manager_report(manager, dir, text);
-    if (to == NULL || manager->env.files->rename(path, to) != 0)
-        log_manager_report(manager, dir, "renaming a stray partition failed");
     free(to);
 }
 
@@ -167,7 +172,7 @@ static bool is_second(const struct log_manager *manager, unsigned dir, const str
  * them: log_open checks it. */
 static bool is_ours(struct log_manager *manager, const struct log_resolver *resolver, struct load_job *job)
 {
-    const char *text = "a partition that the metadata does not know was renamed to …-stray";
+    const char *text = "the metadata does not assign it to this broker";
     struct log_dir *dir = manager->dirs[job->dir].dir;
     enum log_resolution resolution;
     const char *reason;
@@ -183,7 +188,7 @@ static bool is_ours(struct log_manager *manager, const struct log_resolver *reso
     resolution = resolver->resolve(resolver->arg, &job->identity, &job->known);
     if (resolution == LOG_RESOLVED && is_second(manager, job->dir, job)) {
         resolution = LOG_STRAY;
-        text = "a partition that is in another directory too was renamed to …-stray";
+        text = "another log directory has it too";
     }
     if (resolution == LOG_RESOLVED)
         ours = true;
@@ -363,8 +368,7 @@ static void tell_load_failure(struct log_manager *manager, const struct log_reso
     if (job->status == PST_EXISTS) { /* of another topic with that name */
         if (asprintf(&path, "%s/%s", log_dir_path(manager->dirs[job->dir].dir), job->name) < 0)
             return;
-        set_aside(manager, manager->dirs[job->dir].dir, path,
-                  "a partition that the metadata does not know was renamed to …-stray");
+        set_aside(manager, manager->dirs[job->dir].dir, path, "it belongs to an earlier topic of that name");
         free(path);
     } else if (resolver->failed != NULL) {
         resolver->failed(resolver->arg, &job->identity, job->status, job->text);
