@@ -18,6 +18,11 @@
 /* Every sync write-protects the page at the end, and the next store takes a page fault. */
 #define FLUSH_MESSAGES_MIN 1000
 
+/* So many bytes in one second enlarge the window at once, before the average has caught up.  If the load does
+ * not last, the window is cut off again within seconds, usually before any writeback. */
+#define BURST_BYTES        (INT64_C(128) << 10)
+#define HUGE_BURST_BYTES   (INT64_C(1) << 20)
+
 #define APPENDS_AHEAD      4
 
 static int64_t larger(int64_t a, int64_t b)
@@ -84,8 +89,10 @@ static int64_t dirty_bytes(const struct append_rate *rate, const struct log_conf
     int64_t per_second = bytes_per_second(rate);
     int64_t dirty = rate->recent_bytes / DIRTY_DIVISOR;
 
-    if (per_second >= HUGE_WINDOW_BYTES_MIN) /* a load that has just begun gets huge pages at once */
-        dirty = larger(dirty, per_second);
+    if (per_second >= BURST_BYTES)
+        dirty = larger(dirty, per_second / 2);
+    if (per_second >= HUGE_BURST_BYTES)
+        dirty = larger(dirty, HUGE_PAGE_BYTES);
     if (config->flush_ms < WRITEBACK_MS) /* log_tick flushes once a second at most */
         dirty = smaller(dirty, per_second * larger(config->flush_ms, 1000) / 1000 / DIRTY_DIVISOR);
     if (config->flush_messages < INT32_MAX)
@@ -102,24 +109,34 @@ static bool mapping_pays(const struct append_rate *rate, const struct log_env *e
            rate->batch_bytes <= env->mapped_batch_max + (mapped ? env->mapped_batch_max / 4 : 0);
 }
 
+/* A log that has reached a threshold stays above it until it falls to three quarters. */
+static bool reaches(int64_t bytes, int64_t threshold, bool reached)
+{
+    return bytes >= (reached ? threshold / 4 * 3 : threshold);
+}
+
 struct window_plan append_rate_plan(const struct append_rate *rate, const struct log_env *env,
                                     const struct log_config *config, bool can_map, enum window_kind current,
                                     int64_t allowed_bytes)
 {
     int64_t most = smaller(allowed_bytes, WINDOW_BYTES_MAX);
-    int64_t dirty = smaller(dirty_bytes(rate, config), most);
-    bool large = current == WINDOW_HUGE_PAGES || current == WINDOW_ALLOCATED;
-    int64_t ahead;
+    int64_t dirty = dirty_bytes(rate, config);
+    int64_t appends = APPENDS_AHEAD * rate->append_bytes;
+    /* It ends on a huge page boundary, and so may be up to one huge page shorter. */
+    int64_t large = smaller(HUGE_PAGE_BYTES + larger(dirty / 2, appends), most);
+    bool may_be_large =
+        reaches(most, 2 * HUGE_PAGE_BYTES, current == WINDOW_HUGE_PAGES || current == WINDOW_ALLOCATED);
+    int64_t small = larger(larger(dirty, bytes_per_second(rate) / 2), larger(appends, WINDOW_BYTES_MIN));
 
     if (!can_map || most < WINDOW_BYTES_MIN)
         return (struct window_plan){WINDOW_NONE, 0, 0};
-    large = dirty >= (large ? HUGE_WINDOW_BYTES_MIN / 4 * 3 : HUGE_WINDOW_BYTES_MIN);
-    ahead = larger(dirty, HUGE_WINDOW_BYTES_MIN);
-    if (!env->map_landing || !(env->map_always || mapping_pays(rate, env, config, current)))
-        return large ? (struct window_plan){WINDOW_ALLOCATED, ahead, 0}
-                     : (struct window_plan){WINDOW_NONE, 0, 0};
-    if (large) /* all writable: the first store to a read-only huge page would split its mapping */
-        return (struct window_plan){WINDOW_HUGE_PAGES, ahead, ahead};
-    ahead = larger(larger(dirty, bytes_per_second(rate)), APPENDS_AHEAD * rate->append_bytes);
-    return (struct window_plan){WINDOW_SMALL_PAGES, smaller(larger(ahead, WINDOW_BYTES_MIN), most), dirty};
+    if (!env->map_landing || !(env->map_always || mapping_pays(rate, env, config, current))) {
+        if (may_be_large && reaches(dirty, 2 * HUGE_PAGE_BYTES, current == WINDOW_ALLOCATED))
+            return (struct window_plan){WINDOW_ALLOCATED, large, 0};
+        return (struct window_plan){WINDOW_NONE, 0, 0};
+    }
+    /* Huge pages are all writable: the first store to a read-only one would split its mapping. */
+    if (may_be_large && reaches(dirty, HUGE_PAGE_BYTES, current == WINDOW_HUGE_PAGES))
+        return (struct window_plan){WINDOW_HUGE_PAGES, large, large};
+    return (struct window_plan){WINDOW_SMALL_PAGES, smaller(small, most), smaller(dirty, most)};
 }

@@ -6,10 +6,9 @@
 
 #include "broker/log/log.h"
 
-#define WINDOW_BYTES_MIN      (INT64_C(32) << 10)
-#define WINDOW_BYTES_MAX      (INT64_C(16) << 20) /* about 10 ms of what one event loop can receive */
-#define HUGE_PAGE_BYTES       (INT64_C(2) << 20)
-#define HUGE_WINDOW_BYTES_MIN (2 * HUGE_PAGE_BYTES)
+#define WINDOW_BYTES_MIN (INT64_C(32) << 10)
+#define WINDOW_BYTES_MAX (INT64_C(16) << 20) /* about 10 ms of what one event loop can receive */
+#define HUGE_PAGE_BYTES  (INT64_C(2) << 20)
 
 /* All zero: nothing was appended yet.  Times are monotonic. */
 struct append_rate {

@@ -214,7 +214,7 @@ static bool prepare_ahead(struct window *window)
 
     if (!file_is_whole(window) || !allocate_to(window, target, ahead))
         return false;
-    window->extend_at = target - clamp(target - tail, 0, ahead) / 2;
+    window->extend_at = target - clamp(ahead - window->page_bytes, 0, ahead) / 2;
     if (ahead < window->plan.ahead_bytes && target <= tail) /* the disk is nearly full */
         return false;
     if (window->kind == WINDOW_ALLOCATED) {

@@ -45,7 +45,7 @@ static bool heat(struct log_fixture *fixture)
         log_fixture_append(fixture, &middling);
         workers_drain(fixture->workers);
     }
-    return is_mapped(fixture, 900000);
+    return is_mapped(fixture, 100000);
 }
 
 static void init_mapped(struct log_fixture *fixture)
@@ -359,7 +359,7 @@ static void a_busy_written_log_is_allocated_ahead_and_never_padded(void **state)
     log_fixture_open(&fixture, true, 0);
     append_paced(&fixture, &middling, 50, 1);
     assert_int_equal(bytes_ahead(&fixture), 0);
-    append_paced(&fixture, &middling, 50, 1);
+    append_paced(&fixture, &middling, 100, 1);
     assert_in_range(bytes_ahead(&fixture), 1, WINDOW_BYTES_MAX);
     assert_int_equal(failing.map_calls, 0);
     assert_int_equal(landing_total_bytes(LANDING_WRITE) - written_before,
