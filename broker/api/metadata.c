@@ -36,7 +36,7 @@ static bool is_offline(struct call *call, const struct metadata_topic *topic, in
     bool offline;
 
     if (call_partition_by_id(call, ACL_NOTHING, &topic->id, index, &partition) != KAFKA_NONE)
-        return true;
+        return false; /* its log is still being made */
     offline = partition_status(partition) == PST_OFFLINE;
     partition_unref(partition);
     return offline;

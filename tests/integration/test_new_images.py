@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
-"""Coordinators know a topic as soon as clients can see it, however slow the subscribers of the metadata are."""
+"""A topic has a leader, and coordinators know it, as soon as clients can see it.
+
+Every subscriber of the metadata is delayed."""
 import threading
 
 from groups import GroupClient
@@ -13,19 +15,26 @@ class SlowBroker(Broker):
     program = "penstockd-faults"
 
 
-def topic_id(name):
-    found = ask(client, "Metadata", 12, {"topics": [{"name": name}], "allowAutoTopicCreation": False})["topics"][0]
-    return found["topicId"] if found["errorCode"] == 0 else None
+def describe(name):
+    return ask(client, "Metadata", 12, {"topics": [{"name": name}], "allowAutoTopicCreation": False})["topics"][0]
 
 
 def commit_as_soon_as_created(name, offset):
     """The CreateTopics response comes only after the last subscriber, so another connection sends that request."""
     creator = threading.Thread(target=broker.client().create_topic, args=(name,))
     creator.start()
-    wait_for(lambda: topic_id(name), "the topic in Metadata")
+    wait_for(lambda: describe(name)["partitions"], "the topic in Metadata")
     error = client.commit("g", {(name, 0): offset})
     creator.join()
     return error
+
+
+def a_new_topic_has_its_leader_at_once():
+    creator = threading.Thread(target=broker.client().create_topic, args=("led",))
+    creator.start()
+    (partition,) = wait_for(lambda: describe("led")["partitions"], "the topic in Metadata")
+    creator.join()
+    assert partition["errorCode"] == 0 and partition["leaderId"] >= 0 and not partition["offlineReplicas"], partition
 
 
 def an_offset_is_accepted_for_a_topic_that_has_just_appeared():
@@ -37,7 +46,7 @@ def an_offset_is_refused_for_a_topic_that_has_just_gone():
     """It would be acknowledged and then deleted."""
     deleter = threading.Thread(target=broker.client().delete_topic, args=("t",))
     deleter.start()
-    wait_for(lambda: not topic_id("t"), "the topic gone from Metadata")
+    wait_for(lambda: not describe("t")["partitions"], "the topic gone from Metadata")
     assert client.committed("g", [("t", 0)])["t", 0][0] == -1
     assert client.commit("g", {("t", 0): 6}) == UNKNOWN_TOPIC
     deleter.join()
@@ -46,5 +55,6 @@ def an_offset_is_refused_for_a_topic_that_has_just_gone():
 broker = SlowBroker(settings=["offsets.topic.num.partitions=1"], environment={"PENSTOCK_DELAYS": "image=60"}).start()
 client = GroupClient(broker.port)
 client.find_coordinator("g")
-run(an_offset_is_accepted_for_a_topic_that_has_just_appeared, an_offset_is_refused_for_a_topic_that_has_just_gone)
+run(a_new_topic_has_its_leader_at_once,
+    an_offset_is_accepted_for_a_topic_that_has_just_appeared, an_offset_is_refused_for_a_topic_that_has_just_gone)
 broker.stop()
