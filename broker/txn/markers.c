@@ -57,6 +57,7 @@ static void mark_partitions(struct shard *shard, struct txn *txn)
             partition_names_remove(&txn->partitions, partition);
             break;
         case TXN_MARK_PENDING:
+        case TXN_MARK_FENCED: /* it stays asked for the life of this shard */
             partition->is_asked = true;
             break;
         case TXN_MARK_FAILED:
@@ -117,7 +118,7 @@ void txn_marked(struct shard *shard, struct shard_request *request)
         if (partition != NULL && marked->written) {
             partition_names_remove(&txn->partitions, partition);
             complete_if_marked(shard, txn);
-        } else if (partition != NULL) {
+        } else if (partition != NULL && !marked->fenced) {
             partition->is_asked = false;
             try_markers_later(shard, txn);
         }

@@ -19,6 +19,7 @@ struct txn_marked_partition {
     int32_t index;
     struct txn_marker marker;
     bool written;
+    bool fenced; /* as TXN_MARK_FENCED */
 };
 void txn_marked(struct shard *shard, struct shard_request *request);
 

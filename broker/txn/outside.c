@@ -50,13 +50,12 @@ static struct errand *errand_new(struct txn_outside *outside, const struct shard
     return errand;
 }
 
-/* Whether nothing more is to be done for this partition.  Fenced: a later transaction of the producer has
- * been there, so this one has ended. */
+/* Whether nothing more is to be done for this partition.  INVALID_PRODUCER_EPOCH: a later transaction of the
+ * producer has been there, so this one has ended. */
 static bool is_settled(int16_t error)
 {
     return error == KAFKA_NONE || error == KAFKA_INVALID_PRODUCER_EPOCH ||
-           error == KAFKA_TRANSACTION_COORDINATOR_FENCED || error == KAFKA_UNSUPPORTED_FOR_MESSAGE_FORMAT ||
-           error == KAFKA_UNSUPPORTED_VERSION;
+           error == KAFKA_UNSUPPORTED_FOR_MESSAGE_FORMAT || error == KAFKA_UNSUPPORTED_VERSION;
 }
 
 static void free_errand(struct shard_request *request, int16_t error)
@@ -68,6 +67,7 @@ static void free_errand(struct shard_request *request, int16_t error)
 static void end_errand(struct errand *errand, int16_t error)
 {
     errand->marked.written = is_settled(error);
+    errand->marked.fenced = error == KAFKA_TRANSACTION_COORDINATOR_FENCED;
     errand->request = (struct shard_request){.run = txn_marked, .body = &errand->marked, .sent = free_errand};
     if (coordinator_submit(errand->outside->txns, errand->home, &errand->request) != KAFKA_NONE)
         free(errand);
@@ -117,11 +117,19 @@ static enum txn_marking marking_of(enum append_outcome outcome)
     switch (outcome) {
     case APPEND_OK:
     case APPEND_INVALID_PRODUCER_EPOCH: /* as above */
-    case APPEND_COORDINATOR_FENCED:
         return TXN_MARKED;
+    case APPEND_COORDINATOR_FENCED:
+        return TXN_MARK_FENCED;
     default:
         return TXN_MARK_FAILED;
     }
+}
+
+static const char *reason_of(enum txn_marking marking)
+{
+    if (marking == TXN_MARK_FENCED)
+        return "a later coordinator has written to the partition, and has to end this transaction";
+    return marking == TXN_MARKED ? "the producer has gone on" : "it cannot be written now";
 }
 
 /* Any thread. */
@@ -143,8 +151,7 @@ static enum txn_marking mark_here(struct txn_outside *outside, const struct shar
 
     if (outcome != APPEND_OK)
         LOG_WARN("txn.marker", "id=%.*s topic=%s partition=%d reason=\"%s\"", STR_FORMAT(txn_id),
-                 partition->topic, partition->index,
-                 marking_of(outcome) == TXN_MARKED ? "the producer has gone on" : "it cannot be written now");
+                 partition->topic, partition->index, reason_of(marking_of(outcome)));
     if (outcome != APPEND_OK || !partition_promise_is_open(&promise))
         return marking_of(outcome);
     errand = errand_new(outside, shard, txn_id, partition_topic(partition), partition->index, marker);

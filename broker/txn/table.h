@@ -32,6 +32,7 @@ enum txn_marking {
     TXN_MARKED,       /* the marker is written, or not needed any more */
     TXN_MARK_PENDING, /* txn_marked will be called */
     TXN_MARK_FAILED,  /* try again later */
+    TXN_MARK_FENCED,  /* there is a later coordinator: this one neither tries again nor completes */
 };
 
 /* What transactions need beside their own log: shard->env->context. */

@@ -442,6 +442,39 @@ static void the_answer_waits_for_markers_that_are_on_their_way(void **state)
     assert_string_equal(state_of("a"), "CompleteCommit");
 }
 
+static void a_fenced_coordinator_leaves_the_transaction_to_the_next(void **state)
+{
+    struct producer producer = begin("a");
+    struct txn_marked_partition marked = {.txn_id = STR_LITERAL("a"),
+                                          .topic = STR_LITERAL("t"),
+                                          .index = 1,
+                                          .marker = {.producer_id = 1000},
+                                          .fenced = true};
+    struct asked *asked;
+
+    (void)state;
+    open_txn("a", &producer, 0);
+    world.marking = TXN_MARK_PENDING;
+    asked = ask_end("a", &producer, true, 4);
+    report(0, 0, true);
+    asked_free(ask(&fixture, txn_marked, &marked, 0, NULL));
+    world.count = 0;
+    group_fixture_wait(&fixture, 1000);
+    assert_true(asked->sent); /* the decision is committed */
+    asked_free(asked);
+    assert_int_equal(world.count, 0);
+    assert_string_equal(state_of("a"), "PrepareCommit");
+    world.marking = TXN_MARK_FENCED;
+    group_fixture_restart(&fixture);
+    group_fixture_wait(&fixture, 1000);
+    assert_int_equal(world.count, 2);
+    assert_string_equal(state_of("a"), "PrepareCommit");
+    world.marking = TXN_MARKED;
+    group_fixture_restart(&fixture);
+    group_fixture_wait(&fixture, 1000);
+    assert_string_equal(state_of("a"), "CompleteCommit");
+}
+
 /* ---- time ---- */
 
 static void a_transaction_that_takes_too_long_is_aborted(void **state)
@@ -621,6 +654,7 @@ int main(void)
         TEST(a_transaction_ends_with_a_marker_for_each_partition),
         TEST(a_transaction_ends_as_its_state_and_epoch_allow),
         TEST(a_marker_that_cannot_be_written_is_tried_again),
+        TEST(a_fenced_coordinator_leaves_the_transaction_to_the_next),
         TEST(the_answer_waits_for_markers_that_are_on_their_way),
         TEST(a_transaction_that_takes_too_long_is_aborted),
         TEST(unused_ids_are_forgotten),

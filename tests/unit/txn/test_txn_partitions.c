@@ -41,6 +41,9 @@ static void a_marker_does_not_wait_for_a_partition_that_moves(void **state)
                      TXN_MARKED);
     assert_int_equal(outside.context.mark(&outside, NULL, STR_LITERAL("id"), STR_LITERAL("gone"), 0, &marker),
                      TXN_MARKED);
+    marker.coordinator_epoch = -1; /* earlier than that of the marker above */
+    assert_int_equal(outside.context.mark(&outside, NULL, STR_LITERAL("id"), STR_LITERAL("t"), 0, &marker),
+                     TXN_MARK_FENCED);
     registry_free(outside.registry);
     log_fixture_free(&fixture);
 }
