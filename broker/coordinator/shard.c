@@ -13,11 +13,13 @@
 
 enum pst_status shard_new(const struct shard_env *env, int32_t partition, struct shard **ret)
 {
+    static _Atomic uint64_t made;
     struct shard *shard = calloc(1, sizeof *shard);
 
     if (shard == NULL)
         return PST_NOMEM;
     shard->env = env;
+    shard->serial = atomic_fetch_add(&made, 1) + 1;
     shard->partition = partition;
     outbox_init(shard);
     shard->scratch = arena_new(SCRATCH_BYTES_MAX);

@@ -149,6 +149,7 @@ bool shard_timer_is_running(const struct shard_timer *timer);
 
 struct shard {
     const struct shard_env *env;
+    uint64_t serial; /* no other shard of this process has it, nor this partition when it is loaded again */
     int32_t partition;
     int32_t leader_epoch;               /* of the partition's leader, which has read the state */
     void *state;                        /* its kind's */

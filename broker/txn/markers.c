@@ -110,10 +110,10 @@ void txn_marked(struct shard *shard, struct shard_request *request)
     struct txn *txn = txn_find(shard, marked->txn_id);
     struct named_partition *partition;
 
-    /* the shard may have been loaded again since it asked for this marker, and the transaction have
-     * changed */
-    if (txn != NULL && txn_is_ending(txn) && txn->producer_id == marked->marker.producer_id &&
-        txn->epoch == marked->marker.producer_epoch) {
+    /* A shard that was loaded again asks for its own markers.  It may be ending the producer's next
+     * transaction by now, which has the same epoch before transaction.version 2. */
+    if (marked->shard_serial == shard->serial && txn != NULL && txn_is_ending(txn) &&
+        txn->producer_id == marked->marker.producer_id && txn->epoch == marked->marker.producer_epoch) {
         partition = partition_names_find(&txn->partitions, marked->topic, marked->index);
         if (partition != NULL && marked->written) {
             partition_names_remove(&txn->partitions, partition);

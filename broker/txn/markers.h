@@ -14,6 +14,7 @@ void txn_decisions_committed(struct shard *shard);
 
 /* Body of txn_marked: how a marker that was TXN_MARK_PENDING has ended. */
 struct txn_marked_partition {
+    uint64_t shard_serial; /* of the shard that asked for it */
     struct str txn_id;
     struct str topic;
     int32_t index;

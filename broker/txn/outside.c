@@ -43,7 +43,8 @@ static struct errand *errand_new(struct txn_outside *outside, const struct shard
     errand->outside = outside;
     errand->home = shard->partition;
     errand->marked =
-        (struct txn_marked_partition){.txn_id = str_of_bytes(errand->names, txn_id.length),
+        (struct txn_marked_partition){.shard_serial = shard->serial,
+                                      .txn_id = str_of_bytes(errand->names, txn_id.length),
                                       .topic = str_of_bytes(errand->names + txn_id.length, topic.length),
                                       .index = index,
                                       .marker = *marker};

@@ -408,7 +408,8 @@ static void a_marker_that_cannot_be_written_is_tried_again(void **state)
 
 static void report(int32_t index, int16_t epoch, bool written)
 {
-    struct txn_marked_partition marked = {.txn_id = STR_LITERAL("a"),
+    struct txn_marked_partition marked = {.shard_serial = fixture.shard->serial,
+                                          .txn_id = STR_LITERAL("a"),
                                           .topic = STR_LITERAL("t"),
                                           .index = index,
                                           .marker = {.producer_id = 1000, .producer_epoch = epoch},
@@ -442,10 +443,41 @@ static void the_answer_waits_for_markers_that_are_on_their_way(void **state)
     assert_string_equal(state_of("a"), "CompleteCommit");
 }
 
+static void a_late_result_does_not_count_for_the_next_transaction(void **state)
+{
+    struct producer producer = begin("a");
+    struct txn_marked_partition late = {.shard_serial = fixture.shard->serial,
+                                        .txn_id = STR_LITERAL("a"),
+                                        .topic = STR_LITERAL("t"),
+                                        .marker = {.producer_id = 1000},
+                                        .written = true};
+    struct asked *asked;
+
+    (void)state;
+    open_txn("a", &producer, 0);
+    world.marking = TXN_MARK_PENDING;
+    asked = ask_end("a", &producer, true, 4);
+    world.marking = TXN_MARKED;
+    group_fixture_restart(&fixture);
+    asked_free(asked);
+    group_fixture_wait(&fixture, 1000);
+    assert_string_equal(state_of("a"), "CompleteCommit");
+    open_txn("a", &producer, 0);
+    world.marking = TXN_MARK_PENDING;
+    asked = ask_end("a", &producer, true, 4);
+    report(1, 0, true);
+    asked_free(ask(&fixture, txn_marked, &late, 0, NULL));
+    assert_string_equal(state_of("a"), "PrepareCommit");
+    report(0, 0, true);
+    assert_string_equal(state_of("a"), "CompleteCommit");
+    asked_free(asked);
+}
+
 static void a_fenced_coordinator_leaves_the_transaction_to_the_next(void **state)
 {
     struct producer producer = begin("a");
-    struct txn_marked_partition marked = {.txn_id = STR_LITERAL("a"),
+    struct txn_marked_partition marked = {.shard_serial = fixture.shard->serial,
+                                          .txn_id = STR_LITERAL("a"),
                                           .topic = STR_LITERAL("t"),
                                           .index = 1,
                                           .marker = {.producer_id = 1000},
@@ -654,6 +686,7 @@ int main(void)
         TEST(a_transaction_ends_with_a_marker_for_each_partition),
         TEST(a_transaction_ends_as_its_state_and_epoch_allow),
         TEST(a_marker_that_cannot_be_written_is_tried_again),
+        TEST(a_late_result_does_not_count_for_the_next_transaction),
         TEST(a_fenced_coordinator_leaves_the_transaction_to_the_next),
         TEST(the_answer_waits_for_markers_that_are_on_their_way),
         TEST(a_transaction_that_takes_too_long_is_aborted),
