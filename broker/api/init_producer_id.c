@@ -28,7 +28,7 @@ static void refuse_producer_id(struct call *call, int16_t error)
     respond_producer_id(call, error, -1, -1);
 }
 
-/* Producer ids were left a moment ago; other requests may have taken them since. */
+/* Where a new id is needed and none is left, the client is told to try again. */
 static void serve_producer_id(struct call *call)
 {
     const struct init_producer_id_request *request = call->request;
@@ -92,8 +92,8 @@ void api_handle_init_producer_id(struct call *call)
 
     if (error != KAFKA_NONE)
         refuse_producer_id(call, error);
-    else if (producer_ids_are_left(call->env->producer_ids))
+    else if (call->env->peers != NULL || producer_ids_are_left(call->env->producer_ids))
         serve_producer_id(call);
-    else
+    else /* alone, a block is one local write away */
         call_on_control(call, refill);
 }

@@ -8,12 +8,16 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#define NO_BLOCK         (-1)
+#define LEFT_AT_PREFETCH (METADATA_PRODUCER_ID_BLOCK / 10) /* as in Kafka: when 90 % are used */
+
 struct producer_ids {
     struct workers *control;
     struct metadata *metadata;
     pthread_mutex_t lock;
     int64_t next;
     int64_t end;       /* of the block; next == end: empty */
+    int64_t spare;     /* first id of the block after this one; NO_BLOCK */
     bool is_refilling; /* from producer_ids_take until `own` is done */
     struct worker_job job;
     struct producer_ids_refill own;
@@ -25,11 +29,41 @@ struct producer_ids {
     int64_t first;  /* of the block it brings */
 };
 
+static void await_block(struct producer_ids *ids, struct producer_ids_refill *refill)
+{
+    list_push_back(&ids->waiting, &refill->link);
+    if (ids->is_asking)
+        return;
+    ids->is_asking = true;
+    metadata_allocate_producer_ids(ids->metadata, &ids->first, &ids->intent);
+}
+
+/* The lock is held. */
+static bool runs_low(const struct producer_ids *ids)
+{
+    return ids->spare == NO_BLOCK && ids->end - ids->next <= LEFT_AT_PREFETCH;
+}
+
+/* The lock is held. */
+static void begin_spare_if_empty(struct producer_ids *ids)
+{
+    if (ids->next < ids->end || ids->spare == NO_BLOCK)
+        return;
+    ids->next = ids->spare;
+    ids->end = ids->spare + METADATA_PRODUCER_ID_BLOCK;
+    ids->spare = NO_BLOCK;
+}
+
 static void run_refill(struct worker_job *job)
 {
     struct producer_ids *ids = CONTAINER_OF(job, struct producer_ids, job);
+    bool is_needed;
 
-    producer_ids_refill(ids, &ids->own);
+    pthread_mutex_lock(&ids->lock);
+    is_needed = ids->is_refilling = runs_low(ids); /* a block may have come since */
+    pthread_mutex_unlock(&ids->lock);
+    if (is_needed)
+        await_block(ids, &ids->own);
 }
 
 static void own_refilled(struct producer_ids_refill *refill, int16_t error)
@@ -53,6 +87,7 @@ struct producer_ids *producer_ids_new(struct workers *control)
         return NULL;
     pthread_mutex_init(&ids->lock, NULL);
     ids->control = control;
+    ids->spare = NO_BLOCK;
     ids->job.run = run_refill;
     ids->own.done = own_refilled;
     ids->intent.done = block_allocated;
@@ -97,7 +132,8 @@ bool producer_ids_take(struct producer_ids *ids, int64_t *ret)
     taken = ids->next < ids->end;
     if (taken)
         *ret = ids->next++;
-    else
+    begin_spare_if_empty(ids);
+    if (runs_low(ids))
         start_refill(ids);
     pthread_mutex_unlock(&ids->lock);
     return taken;
@@ -121,8 +157,8 @@ static void block_allocated(struct metadata_intent *intent)
 
     if (error == KAFKA_NONE) {
         pthread_mutex_lock(&ids->lock);
-        ids->next = ids->first;
-        ids->end = ids->first + METADATA_PRODUCER_ID_BLOCK;
+        ids->spare = ids->first;
+        begin_spare_if_empty(ids);
         pthread_mutex_unlock(&ids->lock);
     }
     ids->is_asking = false;
@@ -139,13 +175,8 @@ static void block_allocated(struct metadata_intent *intent)
 
 void producer_ids_refill(struct producer_ids *ids, struct producer_ids_refill *refill)
 {
-    if (producer_ids_are_left(ids)) { /* an earlier refill has got a block */
+    if (producer_ids_are_left(ids)) /* an earlier refill has got a block */
         refill->done(refill, KAFKA_NONE);
-        return;
-    }
-    list_push_back(&ids->waiting, &refill->link);
-    if (ids->is_asking)
-        return;
-    ids->is_asking = true;
-    metadata_allocate_producer_ids(ids->metadata, &ids->first, &ids->intent);
+    else
+        await_block(ids, refill);
 }

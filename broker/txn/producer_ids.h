@@ -21,7 +21,7 @@ void producer_ids_set_metadata(struct producer_ids *ids, struct metadata *metada
  * has just registered. */
 void producer_ids_prepare(struct producer_ids *ids);
 
-/* False: the block is used up; a new one is on its way. */
+/* Asks for the next block when 90 % of this one are used.  False: no id is left; a block is on its way. */
 bool producer_ids_take(struct producer_ids *ids, int64_t *ret);
 bool producer_ids_are_left(struct producer_ids *ids);
 

@@ -39,6 +39,9 @@ static void answer(int16_t error)
     intent->done(intent);
 }
 
+/* The control thread.  The test plays its part only while it is idle. */
+static struct workers *control;
+
 /* ---- those who ask ---- */
 
 #define NO_ANSWER INT16_MIN
@@ -72,12 +75,14 @@ static int set_up(void **state)
 {
     asked = NULL;
     next_block = 0;
-    *state = producer_ids_new(NULL);
+    assert_int_equal(workers_new("control", 1, &control), PST_OK);
+    *state = producer_ids_new(control);
     return *state == NULL;
 }
 
 static int tear_down(void **state)
 {
+    workers_free(control);
     producer_ids_free(*state);
     return 0;
 }
@@ -120,10 +125,41 @@ static void asking_again_after_an_error_waits_for_the_next_answer(void **state)
     assert_true(producer_ids_are_left(ids));
 }
 
+static void take(struct producer_ids *ids, int64_t from, int64_t to)
+{
+    int64_t id;
+
+    for (int64_t i = from; i < to; i++) {
+        assert_true(producer_ids_take(ids, &id));
+        assert_int_equal(id, i);
+        workers_drain(control);
+    }
+}
+
+static void the_next_block_is_fetched_ahead(void **state)
+{
+    struct producer_ids *ids = *state;
+
+    producer_ids_prepare(ids);
+    workers_drain(control);
+    answer(KAFKA_NONE);
+    take(ids, 0, 899);
+    assert_null(asked);
+    take(ids, 899, 900);
+    answer(KAFKA_REQUEST_TIMED_OUT);
+    take(ids, 900, 950); /* the first of them asks again */
+    next_block = 5000;
+    answer(KAFKA_NONE);
+    take(ids, 950, 1000);
+    take(ids, 5000, 5899);
+    assert_null(asked);
+}
+
 int main(void)
 {
 #define ROW(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
     const struct CMUnitTest tests[] = {
+        ROW(the_next_block_is_fetched_ahead),
         ROW(all_who_ask_meanwhile_share_one_block),
         ROW(asking_again_after_an_error_waits_for_the_next_answer),
     };
