@@ -11,6 +11,7 @@ answer_epoch_end(struct call *call, enum acl_operation operation, struct str top
                  struct offset_for_leader_epoch_response_epoch_end_offset *ret)
 {
     struct partition *partition;
+    int32_t epoch;
     int16_t error;
     unsigned visit;
     struct log *log;
@@ -18,13 +19,19 @@ answer_epoch_end(struct call *call, enum acl_operation operation, struct str top
     error = call_partition(call, operation, topic, want->partition, &partition);
     if (error != KAFKA_NONE)
         return error;
+    epoch = partition_leader_epoch(partition);
     error = partition_check_leader(partition, want->current_leader_epoch);
     log = partition_enter(partition, &visit);
     if (log == NULL)
         error = KAFKA_KAFKA_STORAGE_ERROR;
     else if (error == KAFKA_NONE)
-        log_epoch_end(log, want->leader_epoch, partition_leader_epoch(partition), &ret->leader_epoch,
-                      &ret->end_offset);
+        log_epoch_end(log, want->leader_epoch, epoch, &ret->leader_epoch, &ret->end_offset);
+    if (error == KAFKA_NONE &&
+        partition_leader_epoch(partition) != epoch) { /* it may be a follower's log now */
+        error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+        ret->leader_epoch = -1;
+        ret->end_offset = -1;
+    }
     if (log != NULL)
         partition_leave(partition, visit);
     partition_unref(partition);

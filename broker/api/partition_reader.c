@@ -20,17 +20,21 @@ struct reading {
     bool cold;
 };
 
+static void drop_part_records(struct reader_part *part)
+{
+    segment_unref(part->read.fetch.slice.segment);
+    free(part->read.fetch.aborted);
+    part->read.fetch = (struct log_fetch){.slice.fd = -1};
+}
+
 static void drop_read_records(struct partition_reader *reader)
 {
-    for (struct reader_part *part = reader->first; part != NULL; part = part->next) {
-        segment_unref(part->read.fetch.slice.segment);
-        free(part->read.fetch.aborted);
-        part->read.fetch = (struct log_fetch){.slice.fd = -1};
-    }
+    for (struct reader_part *part = reader->first; part != NULL; part = part->next)
+        drop_part_records(part);
 }
 
 /* False: it cannot be read. */
-static bool read_reader_part(struct reader_part *part, int64_t room, bool first_whole)
+static bool check_and_read(struct reader_part *part, int64_t room, bool first_whole)
 {
     int64_t length_max = part->bytes_max < room ? part->bytes_max : room;
 
@@ -47,6 +51,20 @@ static bool read_reader_part(struct reader_part *part, int64_t room, bool first_
     part->status = partition_read(part->partition, &part->read);
     part->cold = part->status == PST_AGAIN && (length_max > 0 || part->read.fetch.first_whole);
     return part->status == PST_OK || part->status == PST_AGAIN;
+}
+
+/* may_read checks the role without a lock.  If the leader epoch has changed by the end of the read, records
+ * and high watermark may be another leader's, so both steps are done again. */
+static bool read_reader_part(struct reader_part *part, int64_t room, bool first_whole)
+{
+    for (;;) {
+        int32_t epoch = part->partition == NULL ? -1 : partition_leader_epoch(part->partition);
+        bool is_readable = check_and_read(part, room, first_whole);
+
+        if (part->partition == NULL || partition_leader_epoch(part->partition) == epoch)
+            return is_readable;
+        drop_part_records(part);
+    }
 }
 
 /* Toward bytes_min counts what is there, up to the part's maximum, whether or not all of it fits.  A reader

@@ -144,7 +144,7 @@ static inline bool partition_is_led(const struct partition *partition) /* by thi
 int32_t partition_leader(const struct partition *partition);
 static inline int32_t partition_leader_epoch(const struct partition *partition)
 {
-    return atomic_load_explicit(&partition->leader_epoch, memory_order_relaxed);
+    return atomic_load_explicit(&partition->leader_epoch, memory_order_acquire);
 }
 
 /* Whether a request that is for the leader alone is right here, from a client that believes in this epoch

@@ -190,6 +190,27 @@ static void append_on_loop(void *arg)
 
 /* ---- without waiting ---- */
 
+/* Accepts leader epoch 0, which ends right after the check. */
+static bool check_epoch_and_lose_it(struct reader_part *part)
+{
+    bool is_current = partition_leader_epoch(part->partition) == 0;
+
+    partition_assign(part->partition, &(struct metadata_partition){.leader_epoch = 1}, 1);
+    return is_current;
+}
+
+static void nothing_is_read_under_an_epoch_that_was_not_checked(void **state)
+{
+    struct reading *reading = reading_new();
+
+    (void)state;
+    append(0);
+    reading->reader.may_read = check_epoch_and_lose_it;
+    on_loop(start, reading);
+    assert_int_equal(done.times, 1);
+    assert_int_equal(done.batches[0], 0);
+}
+
 static void what_is_there_is_read_at_once_in_order_and_within_the_limits(void **state)
 {
     struct reading *reading;
@@ -638,6 +659,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(what_is_there_is_read_at_once_in_order_and_within_the_limits),
+        TEST(nothing_is_read_under_an_epoch_that_was_not_checked),
         TEST(nobody_waits_beside_a_partition_that_cannot_be_read),
         TEST(an_append_on_its_own_loop_wakes_it_at_the_end_of_the_turn),
         TEST(an_append_on_another_thread_wakes_it_by_mail),
