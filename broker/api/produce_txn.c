@@ -60,6 +60,8 @@ int16_t produce_check_txn(const struct call *call, struct partition *partition, 
     append->txn_verified = call->version < VERSION_OF_ADDING &&
                            !OPTION_NOW(call->env->options, transaction_partition_verification_enable);
     append->txn_version = call->version < VERSION_OF_ADDING ? 0 : TXN_VERSION_EPOCHS;
+    /* The guard counts markers in this leader's log.  After a truncation the same count could mean others. */
+    append->leader_epoch = partition_leader_epoch(partition);
     log = partition_enter(partition, &visit);
     if (log == NULL)
         return KAFKA_KAFKA_STORAGE_ERROR;

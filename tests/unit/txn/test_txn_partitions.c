@@ -88,9 +88,11 @@ static void a_batch_overtaken_by_the_marker_opens_no_transaction(void **state)
     partition = partition_new(NULL, STR_LITERAL("t"), &topic_id, 0, fixture.log);
     assert_non_null(partition);
     append = next_append(builder, 0);
+    append.leader_epoch = PARTITION_ANY_EPOCH;
     assert_int_equal(produce_check_txn(&call, partition, &append, &asks), KAFKA_NONE);
     assert_true(asks);
-    append.txn_verified = true; /* the coordinator said so */
+    assert_int_equal(append.leader_epoch, partition_leader_epoch(partition)); /* no later one will do */
+    append.txn_verified = true;                                               /* the coordinator said so */
     log_append(fixture.log, &append, 1);
     assert_int_equal(append.outcome, APPEND_OK);
 
