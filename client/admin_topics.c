@@ -10,6 +10,7 @@
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 static pst_err_t check_items(struct pst_client *client, const void *items, size_t count,
                              struct pst_error *error)
@@ -45,6 +46,84 @@ static pst_err_t send_to_controller(struct pst_client *client, const struct call
         if (code != PST_ERR_NONE)
             return code;
     }
+}
+
+/* ---- waiting until a change is visible ---- */
+
+#define VISIBLE_WITHIN_US                                                                                    \
+    2000000 /* a broker that is slower, or down, does not hold the caller up for longer */
+#define LOOK_AGAIN_US 5000
+
+static struct call metadata_call(struct metadata_request *request, int64_t deadline_us)
+{
+    request->allow_auto_topic_creation = false;
+    return (struct call){.target = CALL_ANY,
+                         .api_key = API_METADATA,
+                         .version_min = 4, /* before it, asking creates */
+                         .version_max = 12,
+                         .request_schema = &metadata_request_schema,
+                         .request = request,
+                         .response_schema = &metadata_response_schema,
+                         .deadline_us = deadline_us};
+}
+
+/* partitions: as for await_brokers.  Any other error than an unknown topic is no reason to wait. */
+static bool is_behind(const struct metadata_response *response, int32_t partitions)
+{
+    const struct metadata_response_topic *topic = response->topics;
+
+    if (response->topics_count != 1)
+        return false;
+    if (topic->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
+        return partitions > 0;
+    return topic->error_code == KAFKA_NONE && (partitions == 0 || topic->partitions_count < partitions);
+}
+
+static void await_broker(struct pst_client *client, const struct call *call, int32_t partitions)
+{
+    struct reply reply;
+
+    while (client_now_us(client) < call->deadline_us &&
+           call_send(client, call, &reply, NULL) == PST_ERR_NONE) {
+        bool waits = is_behind(reply.message, partitions);
+
+        reply_free(&reply);
+        if (!waits)
+            return;
+        usleep(LOOK_AGAIN_US);
+    }
+}
+
+/* Brokers hear of a change some time after the controller has confirmed it.  Waits until each shows the topic
+ * with at least so many partitions (0: does not show it), so that the caller's next request, to any broker,
+ * finds the change.  The changes of one request arrive in order, so the last topic stands for all.  The
+ * change is made whatever happens here: nothing is reported. */
+static void await_brokers(struct pst_client *client, const char *name, int32_t partitions,
+                          int64_t deadline_us)
+{
+    int64_t limit_us = client_now_us(client) + VISIBLE_WITHIN_US;
+    const struct metadata_response *cluster;
+    struct metadata_request_topic topic;
+    struct metadata_request request;
+    struct reply reply;
+    struct call call;
+
+    message_init(&metadata_request_schema, &request);
+    message_init(&metadata_request_topic_schema, &topic);
+    topic.name = str_of(name);
+    request.topics = &topic;
+    request.topics_count = 1;
+    call = metadata_call(&request, limit_us < deadline_us ? limit_us : deadline_us);
+    if (call_send(client, &call, &reply, NULL) != PST_ERR_NONE)
+        return;
+    cluster = reply.message;
+    call.target = CALL_BROKER;
+    for (int32_t i = 0; i < cluster->brokers_count; i++) {
+        call.broker = cluster->brokers[i].node_id;
+        if (call.broker != reply.broker || is_behind(cluster, partitions))
+            await_broker(client, &call, partitions);
+    }
+    reply_free(&reply);
 }
 
 /* ---- create topics ---- */
@@ -131,6 +210,12 @@ pst_err_t pst_create_topics(struct pst_client *client, struct pst_new_topic *top
         take_create(topics, count, reply.message);
         reply_free(&reply);
     }
+    for (size_t i = count; code == PST_ERR_NONE && !validate_only && i > 0; i--) {
+        if (topics[i - 1].outcome.code == PST_ERR_NONE) {
+            await_brokers(client, topics[i - 1].name, 1, call.deadline_us);
+            break;
+        }
+    }
     arena_free(arena);
     return code;
 }
@@ -210,6 +295,12 @@ pst_err_t pst_delete_topics(struct pst_client *client, struct pst_topic_removal 
         take_delete(topics, count, reply.message);
         reply_free(&reply);
     }
+    for (size_t i = count; code == PST_ERR_NONE && i > 0; i--) {
+        if (topics[i - 1].outcome.code == PST_ERR_NONE) {
+            await_brokers(client, topics[i - 1].name, 0, call.deadline_us);
+            break;
+        }
+    }
     arena_free(arena);
     return code;
 }
@@ -267,6 +358,12 @@ pst_err_t pst_create_partitions(struct pst_client *client, struct pst_more_parti
                             answer->results[k].error_message);
     }
     reply_free(&reply);
+    for (size_t i = count; !validate_only && i > 0; i--) {
+        if (topics[i - 1].outcome.code == PST_ERR_NONE) {
+            await_brokers(client, topics[i - 1].topic, topics[i - 1].partitions, call.deadline_us);
+            break;
+        }
+    }
     cluster_refresh(&client->cluster);
     return PST_ERR_NONE;
 }
@@ -363,16 +460,8 @@ static pst_err_t copy_topics(const struct metadata_response *answer, const struc
 static pst_err_t ask_metadata(struct pst_client *client, struct metadata_request *request, int64_t timeout_ms,
                               struct reply *ret, struct pst_error *error)
 {
-    struct call call = {.target = CALL_ANY,
-                        .api_key = API_METADATA,
-                        .version_min = 4, /* before it, asking creates */
-                        .version_max = 12,
-                        .request_schema = &metadata_request_schema,
-                        .request = request,
-                        .response_schema = &metadata_response_schema,
-                        .deadline_us = call_deadline_us(client, timeout_ms)};
+    struct call call = metadata_call(request, call_deadline_us(client, timeout_ms));
 
-    request->allow_auto_topic_creation = false;
     return call_send(client, &call, ret, error);
 }
 

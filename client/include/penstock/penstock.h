@@ -503,6 +503,8 @@ struct pst_new_topic {
     uint8_t topic_id[PST_UUID_BYTES]; /* set by the call; zeros: not told */
 };
 
+/* After a success this call, pst_delete_topics and pst_create_partitions wait up to two seconds, within
+ * timeout_ms, until every broker shows the change. */
 PST_PUBLIC pst_err_t pst_create_topics(struct pst_client *client, struct pst_new_topic *topics, size_t count,
                                        bool validate_only, int64_t timeout_ms, struct pst_error *error);
 
