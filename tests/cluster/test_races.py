@@ -1,0 +1,98 @@
+#!/usr/bin/env python3
+"""Races around a new metadata image and a change of leader, held open by the delay points of penstockd-faults."""
+import os
+import subprocess
+import threading
+
+from nodes import Cluster, eventually
+from penstock import BUILD, batch, run
+from routes import Producer, Routes
+from transactions import read_committed
+
+ALONE = ["offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1"]
+NOT_LEADER, PREFERRED = 6, 0
+
+
+def restart(node_id: int, delays: str) -> None:
+    broker = cluster.brokers[node_id]
+    if broker.process:
+        broker.stop()
+    broker.program, broker.environment["PENSTOCK_DELAYS"] = "penstockd-faults", delays
+    broker.start()
+    routes.forget()
+
+
+def create(name: str, replicas: list[int], through: int = 1) -> None:
+    answer = routes.ask(through, "CreateTopics", 5, {"timeoutMs": 10000, "topics": [
+        {"name": name, "numPartitions": -1, "replicationFactor": -1, "assignments": [{"partitionIndex": 0, "brokerIds": replicas}]}]})
+    assert answer["topics"][0]["errorCode"] == 0, answer
+
+
+def seen_by(node_id: int, name: str) -> dict:
+    """Partition 0 in the first Metadata response that has it."""
+    return eventually(lambda: routes.ask(node_id, "Metadata", 9, {
+        "topics": [{"name": name}], "allowAutoTopicCreation": False})["topics"][0]["partitions"])[0]
+
+
+def a_new_topic_has_a_leader_from_the_start() -> None:
+    create("fresh", [2])
+    partition = seen_by(2, "fresh")
+    assert (partition["errorCode"], partition["leaderId"], partition["offlineReplicas"]) == (0, 2, []), partition
+
+
+def a_transaction_in_a_new_topic_gets_its_marker() -> None:
+    """The partition is on the quick broker, the coordinator on the slow one."""
+    txn_id = next(name for name in ("x%d" % i for i in range(100)) if eventually(lambda name=name: routes.coordinator(name, 1)) == 2)
+    producer = Producer(routes, txn_id)
+    create("new", [1])
+    seen_by(2, "new")
+    producer.send("new", 0, [b"a"])
+    producer.end()
+    eventually(lambda: read_committed(routes.to(1), "new", 0) == [b"a"], 15, "the marker")
+
+
+def every_broker_knows_a_topic_that_the_command_has_changed() -> None:
+    def topics(*arguments: str) -> None:
+        subprocess.run([os.path.join(BUILD, "penstock"), "topics", *arguments, "-b", cluster.bootstrap()], check=True, timeout=60,
+                       stdout=subprocess.DEVNULL)
+
+    def partition_counts() -> set[int]:
+        return {len(routes.ask(node_id, "Metadata", 9, {"topics": [{"name": "cli"}], "allowAutoTopicCreation": False})
+                    ["topics"][0]["partitions"]) for node_id in (2, 1)}
+    for number, (arguments, count) in enumerate([(["create", "cli"], 1), (["partitions", "cli", "3"], 3), (["delete", "cli"], 0)]):
+        create("busy%d" % number, [1])  # the slow broker sees no further image until it has handled this one
+        seen_by(2, "busy%d" % number)
+        topics(*arguments)
+        assert partition_counts() == {count}, arguments
+
+
+def a_deposed_leader_does_not_acknowledge() -> None:
+    """Broker 2 appends, sleeps, and hears meanwhile that broker 1 leads."""
+    create("moving", [1, 2])
+    seen_by(2, "moving")
+    restart(2, "produce=6000")
+    eventually(lambda: len(seen_by(1, "moving")["isrNodes"]) == 2)
+    restart(1, "")
+    eventually(lambda: all(len(p["isrNodes"]) == 2 and p["leaderId"] == 2 for p in (seen_by(1, "moving"), seen_by(2, "moving"))))
+    answers, client = [], cluster.brokers[2].client()
+    writer = threading.Thread(target=lambda: answers.append(client.produce("moving", batch([b"held"]))))
+    writer.start()
+    segment = os.path.join(cluster.brokers[2].dir, "moving-0", "%020d.log" % 0)
+
+    def is_appended() -> bool:
+        with open(segment, "rb") as f:
+            return b"held" in f.read(4096)
+    eventually(is_appended)
+    routes.ask(1, "ElectLeaders", 2, {"electionType": PREFERRED, "timeoutMs": 10000,
+                                      "topicPartitions": [{"topic": "moving", "partitions": [0]}]})
+    writer.join()
+    assert answers[0][0] == NOT_LEADER, answers
+
+
+with Cluster() as cluster:
+    routes = Routes(cluster)
+    cluster.add(1, ALONE).start()
+    cluster.add(2, ALONE)
+    restart(2, "image=70")
+    run(a_new_topic_has_a_leader_from_the_start, a_transaction_in_a_new_topic_gets_its_marker,
+        every_broker_knows_a_topic_that_the_command_has_changed, a_deposed_leader_does_not_acknowledge)
