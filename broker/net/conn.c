@@ -40,6 +40,7 @@ void conn_open(struct loop *loop, struct transport transport, const struct socka
     list_init(&conn->flush_link);
     list_init(&conn->close_link);
     list_init(&conn->starved_link);
+    list_init(&conn->coalescing_link);
     list_push_back(&loop->conns, &conn->lru_link);
     list_push_back(&loop->by_age, &conn->age_link);
     event_assign(&conn->read_event, loop->base, transport.fd, EV_READ | EV_PERSIST, conn_on_readable, conn);
@@ -74,6 +75,7 @@ void conn_close(struct conn *conn, const char *why)
     event_del(&conn->read_event);
     event_del(&conn->write_event);
     conn_end_starving(conn);
+    conn_stop_coalescing(conn);
     loop_timer_stop(conn->loop, &conn->pause_timer);
     list_remove(&conn->resume_link);
     list_remove(&conn->flush_link);
@@ -206,6 +208,7 @@ void loop_conns_init(struct loop *loop)
     list_init(&loop->to_flush);
     list_init(&loop->to_close);
     list_init(&loop->starved);
+    list_init(&loop->coalescing);
     list_init(&loop->slots_free);
     loop_timer_init(&loop->idle_timer, idle_check);
     loop_timer_init(&loop->overrun_timer, make_room);

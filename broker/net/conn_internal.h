@@ -2,6 +2,7 @@
 #ifndef PENSTOCK_BROKER_NET_CONN_INTERNAL_H
 #define PENSTOCK_BROKER_NET_CONN_INTERNAL_H
 
+#include "broker/net/coalescing_policy.h"
 #include "broker/net/conn.h"
 #include "broker/net/listener.h"
 #include "common/list.h"
@@ -64,6 +65,7 @@ struct conn {
     struct list flush_link;
     struct list close_link;
     struct list starved_link;
+    struct list coalescing_link;
     uint64_t id;
     int64_t opened_us;
     uint64_t frames;
@@ -82,6 +84,8 @@ struct conn {
     int64_t held_since_us;
     bool takes_large;     /* a large frame is being received, and held_bytes has its whole length */
     size_t starved_bytes; /* length of the frame that waits for frame memory; 0: none */
+    struct coalescing_policy coalescing;
+    size_t coalescing_bytes; /* the socket is silent until it holds so many; 0: reads are not coalesced */
     bool reading;
     bool waiting; /* the owner wants the next frame later */
     bool at_end;  /* the peer sends nothing more, and may still read */
@@ -122,6 +126,15 @@ void conn_end_input(struct conn *conn);
 bool conn_hogs_frame_memory(const struct conn *conn, int64_t now_us);
 void conn_end_starving(struct conn *conn);
 void loop_starved_check(struct loop_timer *timer);
+/* The socket is readable when it holds so many bytes.  False: it has no such option. */
+bool conn_set_low_water(struct conn *conn, size_t bytes);
+
+/* ---- coalescing.c ---- */
+
+/* After a read that has completed `frames` frames (at least one) of `bytes` in all. */
+void conn_coalesce(struct conn *conn, unsigned frames, size_t bytes);
+/* From now on every byte that arrives wakes the loop. */
+void conn_stop_coalescing(struct conn *conn);
 
 /* ---- response_queue.c ---- */
 

@@ -210,8 +210,7 @@ static void refuse_length(struct conn *conn, const uint8_t *at)
         conn_end(conn, limits->login_delay_ms, guess_peer_protocol(at));
 }
 
-/* The socket is readable when it has so many bytes. */
-static bool set_low_water(struct conn *conn, size_t bytes)
+bool conn_set_low_water(struct conn *conn, size_t bytes)
 {
     int lowat = bytes > INT32_MAX ? INT32_MAX : (int)bytes;
 
@@ -356,13 +355,14 @@ static size_t scarce_room(struct conn *conn, size_t missing)
     bool woken = conn->awaits;
     int readable = 0;
 
+    conn_stop_coalescing(conn); /* both set the socket's low-water mark */
     if (woken) {
         conn->awaits = false;
-        set_low_water(conn, 1);
+        conn_set_low_water(conn, 1);
     }
     if (missing > 0 && ioctl(conn->transport.fd, FIONREAD, &readable) == 0 && (size_t)readable >= missing)
         return missing;
-    conn->awaits = missing > 0 && !woken && set_low_water(conn, missing);
+    conn->awaits = missing > 0 && !woken && conn_set_low_water(conn, missing);
     /* woken too early: the peer is closing, or waits for room in our socket, which it gets when we read */
     return conn->awaits ? 0 : KEPT_BYTES_FREE;
 }
@@ -371,6 +371,7 @@ static void receive_small(struct conn *conn, size_t room)
 {
     uint8_t *buffer = conn->loop->read_buffer;
     size_t have = conn->pending_length - conn->pending_at;
+    uint64_t frames_before = conn->frames;
     ssize_t got;
 
     if (have > 0)
@@ -379,6 +380,10 @@ static void receive_small(struct conn *conn, size_t room)
     if (got <= 0)
         return;
     consume(conn, buffer, have + (size_t)got);
+    /* not while memory is short, and not where the socket's bytes are not the frames' bytes */
+    if (conn->frames > frames_before && room == SIZE_MAX && conn->transport.kind->buffered == NULL)
+        conn_coalesce(conn, (unsigned)(conn->frames - frames_before),
+                      have + (size_t)got - (conn->pending_length - conn->pending_at));
 }
 
 /* A large frame is mostly followed by another one of its size, which is received where it can stay. */

@@ -63,6 +63,7 @@ enum pst_status loop_new(unsigned index, const struct clock *clock, struct loop 
         return PST_NOMEM;
     loop->index = index;
     loop->clock = clock;
+    loop->coalescing_fd = -1;
     loop_conns_init(loop);
     loop->read_buffer = aligned_alloc(LOOP_READ_ALIGNMENT, LOOP_READ_BYTES);
     loop->base = event_base_new();
@@ -73,7 +74,7 @@ enum pst_status loop_new(unsigned index, const struct clock *clock, struct loop 
         goto fail;
     event_assign(&loop->box_event, loop->base, mailbox_fd(loop->box), EV_READ | EV_PERSIST, on_mail, loop);
     event_assign(&loop->timer_event, loop->base, -1, 0, on_loop_timer, loop);
-    if (event_add(&loop->box_event, NULL) != 0) {
+    if (event_add(&loop->box_event, NULL) != 0 || !loop_coalescing_init(loop)) {
         status = PST_IO;
         goto fail;
     }
@@ -172,6 +173,7 @@ void loop_free(struct loop *loop)
         event_del(&loop->box_event);
         event_del(&loop->timer_event);
     }
+    loop_coalescing_free(loop);
     loop_conns_free(loop);
     mailbox_free(loop->box, NULL);
     heap_free(&loop->timers);

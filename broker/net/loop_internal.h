@@ -45,6 +45,9 @@ struct loop {
     struct list to_close;
     struct list starved; /* connections whose large frame waits for memory, in order */
     struct loop_timer starved_timer;
+    struct list coalescing; /* connections that wait for more requests, the one due first in front */
+    int coalescing_fd;      /* a timerfd for that one; -1: none yet */
+    struct event coalescing_event;
     struct list slots_free;
     unsigned slots_free_count;
     struct loop_timer idle_timer;
@@ -64,5 +67,8 @@ bool loop_conns_turn_end(struct loop *loop);
 void loop_conns_close_all(struct loop *loop);
 void loop_conns_init(struct loop *loop);
 void loop_conns_free(struct loop *loop);
+/* Needs the event base.  False: the timer could not be created. */
+bool loop_coalescing_init(struct loop *loop);
+void loop_coalescing_free(struct loop *loop);
 
 #endif
