@@ -2,6 +2,7 @@
 #include "broker/log/listing.h"
 #include "broker/log/log_dir.h"
 #include "broker/log/log_manager_internal.h"
+#include "broker/log/partition_dirs.h"
 #include "broker/log/partition_metadata.h"
 
 #include <dirent.h>
@@ -24,7 +25,8 @@ struct load_job {
     struct opening *opening;   /* NULL: at the start */
     struct log_wanted *wanted; /* where its outcome goes */
     unsigned dir;
-    char *name; /* NULL: it may have to be made */
+    char *name;  /* NULL: it may have to be made */
+    bool is_new; /* its directory was created just now */
     struct log_identity identity;
     struct log_known known;
     struct log *log;
@@ -53,7 +55,7 @@ static enum pst_status describe_opening(struct load_job *job, struct log_opening
                                 .cleaner_checkpoint = -1,
                                 .leader_epoch = job->known.leader_epoch};
     /* of one that is made now the checkpoints say what a deleted one of that name was */
-    job->had_folder = job->name != NULL || access(*ret_path, F_OK) == 0;
+    job->had_folder = job->name != NULL || (!job->is_new && access(*ret_path, F_OK) == 0);
     if (job->had_folder) {
         ret->recovery_point = offset_checkpoint_find(home->recovery_points, topic, partition);
         ret->log_start_checkpoint = offset_checkpoint_find(home->start_offsets, topic, partition);
@@ -575,29 +577,70 @@ static void keep_opened(struct log_manager *manager, struct load_job *opened)
         log_manager_forget_deleted(manager);
 }
 
+/* Creates the directories of the planned logs that go to `dir` in one batch, if that pays. */
+static void create_directories(struct log_manager *manager, unsigned dir, struct load_job *planned)
+{
+    const char *root = log_dir_path(manager->dirs[dir].dir);
+    struct partition_dir *dirs;
+    unsigned count = 0;
+    unsigned named = 0;
+
+    for (const struct load_job *job = planned; job != NULL; job = job->next)
+        count += job->dir == dir;
+    if (count == 0 || manager->settings.sync_all == NULL || uuid_is_zero(&planned->known.topic_id) ||
+        !partition_dirs_worth_batching(count) || (dirs = calloc(count, sizeof *dirs)) == NULL)
+        return;
+    for (const struct load_job *job = planned; job != NULL; job = job->next) {
+        char name[LOG_NAME_BYTES_MAX];
+        struct str key = log_name(job->identity.topic, job->identity.partition, name);
+
+        if (job->dir == dir && asprintf(&dirs[named].path, "%s/%.*s", root, STR_FORMAT(key)) >= 0)
+            named++;
+    }
+    if (named == count) {
+        unsigned i = 0;
+
+        partition_dirs_create(manager->env.files, manager->settings.sync_all, root, &planned->known.topic_id,
+                              dirs, count);
+        for (struct load_job *job = planned; job != NULL; job = job->next)
+            if (job->dir == dir)
+                job->is_new = dirs[i++].created;
+    }
+    for (unsigned i = 0; i < named; i++)
+        free(dirs[i].path);
+    free(dirs);
+}
+
 void log_manager_open(struct log_manager *manager, struct str topic, const struct uuid *topic_id,
                       const struct log_config *config, struct log_wanted *wanted, unsigned count)
 {
     struct load_job *opened = NULL;
+    struct load_job *planned = NULL;
+    struct load_job **last = &planned;
     unsigned under_way = 0;
-    unsigned next = 0;
     struct opening opening;
 
     log_manager_begin(manager);
     opening_init(&opening);
-    while (next < count || under_way > 0) {
+    for (unsigned i = 0; i < count; i++) {
+        *last = plan_open(manager, topic, topic_id, config, &wanted[i]);
+        if (*last != NULL)
+            last = &(*last)->next;
+    }
+    for (unsigned i = 0; i < manager->dir_count; i++)
+        create_directories(manager, i, planned);
+    while (planned != NULL || under_way > 0) {
         struct load_job *job;
 
-        if (next == count || under_way == OPENING_MAX) {
+        if (planned == NULL || under_way == OPENING_MAX) {
             job = wait_for_one(&opening);
             under_way--;
             job->next = opened;
             opened = job;
             continue;
         }
-        job = plan_open(manager, topic, topic_id, config, &wanted[next++]);
-        if (job == NULL)
-            continue;
+        job = planned;
+        planned = job->next;
         job->opening = &opening;
         under_way++;
         if (count == 1)
