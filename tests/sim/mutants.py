@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Plants mistakes in the rules of replication, one at a time: the simulation has to find each.
+"""Plants mistakes in the broker, one at a time: a simulation has to find each.
 
-By hand, after `make build/release/tests/unit/sim/test_replication`, whenever rules or simulation change."""
+By hand, after `make unit-bins`, whenever the rules of replication, the way batches reach the disk, or a simulation change."""
 import argparse
 import pathlib
 import re
@@ -10,12 +10,11 @@ import sys
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-SOURCE = ROOT / "broker/topic/replication.c"
-RUNS = 1000
-LIBRARIES = "-lcmocka -lssl -lcrypto -lz -llz4 -lzstd -lsnappy -lpcre2-8 -levent_core -levent_extra -levent_openssl".split()
+CRASHES = 10000
+LIBRARIES = "-lcmocka -ljansson -lssl -lcrypto -lz -llz4 -lzstd -lsnappy -lpcre2-8 -levent_core -levent_extra -levent_openssl".split()
 
 # what is wrong: how it is written, and how it is written wrongly
-MISTAKES = {
+REPLICATION_MISTAKES = {
     "a shrinking set counts before the controller has taken it": (
         "follower->proposed = members[i];", "follower->proposed = members[i]; follower->in_sync &= members[i];"),
     "an expansion does not count before the controller has taken it": (
@@ -43,23 +42,39 @@ MISTAKES = {
     "an answer to an earlier proposal is taken": ("||\n        proposal->change != replication->isr_change)", ")"),
     "laggards are never dropped": ("if (lag)", "if (false)"),
 }
+# what is wrong: the simulation, the source file, how it is written, and how it is written wrongly
+MISTAKES = {
+    **{mistake: ("test_replication", "broker/topic/replication.c", *change) for mistake, change in REPLICATION_MISTAKES.items()},
+    "a flush skips a leader's mapped segment": (
+        "test_crash_log", "broker/log/flusher.c", "fd >= 0 && log->env.files->fdatasync", "fd >= 0 && !log_is_mapped(log) && log->env.files->fdatasync"),
+    "a flush skips a follower's mapped segment": (
+        "test_crash_follower", "broker/log/flusher.c", "fd >= 0 && log->env.files->fdatasync",
+        "fd >= 0 && !log_is_mapped(log) && log->env.files->fdatasync"),
+    "a mapped window outlives the truncation of its log": (
+        "test_crash_follower", "broker/log/window.c", "window->segment != log_active(log) || position + size_bytes", "position + size_bytes"),
+    "preallocation for writes zeroes the last page of a segment": (
+        "test_crash_log", "broker/log/window.c", "if (window->kind == WINDOW_ALLOCATED) {",
+        "if (window->kind == WINDOW_ALLOCATED) { fallocate(window->segment->fd, 3, tail - tail % 4096, 4096);"),
+    "a quiet segment is cut at a page boundary": (
+        "test_crash_log", "broker/log/window.c", "segment_trim_unsynced(segment, size_bytes)", "segment_trim_unsynced(segment, size_bytes & ~4095)"),
+}
 
 
-def replace(source: str, old: str, new: str) -> str:
+def replace(path: pathlib.Path, old: str, new: str) -> str:
     """clang-format decides where lines break."""
     pattern = r"\s+".join(re.escape(word) for word in old.split())
-    changed, count = re.subn(pattern, lambda _: new, source)
+    changed, count = re.subn(pattern, lambda _: new, path.read_text(encoding="utf-8"))
     if count != 1:
-        sys.exit("%s is there %d times: %s" % (SOURCE.name, count, old))
+        sys.exit("%s is there %d times: %s" % (path.name, count, old))
     return changed
 
 
-def build(mutant: str, folder: pathlib.Path, objects: pathlib.Path) -> pathlib.Path:
+def build(simulation: str, mutant: str, folder: pathlib.Path, objects: pathlib.Path) -> pathlib.Path:
     program = folder / "test"
-    (folder / "replication.c").write_text(mutant, encoding="utf-8")
-    parts = [objects / "tests/unit/sim/test_replication.o", *sorted((objects / "tests/sim").glob("model_*.o")),
-             objects / "libbroker.a", objects / "libbase.a"]
-    subprocess.run(["cc", "-std=c11", "-D_GNU_SOURCE", "-O2", "-w", "-I.", "-I%s/gen" % objects, "-o", program, folder / "replication.c",
+    (folder / "mutant.c").write_text(mutant, encoding="utf-8")
+    parts = [objects / ("tests/unit/sim/%s.o" % simulation), *sorted((objects / "tests/sim").glob("*.o")),
+             *(objects / ("tests/support/%s.o" % name) for name in ("log_fixture", "temp_dir")), objects / "libbroker.a", objects / "libbase.a"]
+    subprocess.run(["cc", "-std=c11", "-D_GNU_SOURCE", "-O2", "-w", "-I.", "-I%s/gen" % objects, "-o", program, folder / "mutant.c",
                     *parts, "-pthread", *LIBRARIES], cwd=ROOT, check=True)
     return program
 
@@ -69,21 +84,20 @@ def main() -> int:
     parser.add_argument("--build", type=pathlib.Path, default=ROOT / "build/release")
     parser.add_argument("words", nargs="*", help="only mistakes with these words")
     arguments = parser.parse_args()
-    source = SOURCE.read_text(encoding="utf-8")
     missed = 0
-    for mistake, (old, new) in MISTAKES.items():
+    for mistake, (simulation, source, old, new) in MISTAKES.items():
         if not all(word in mistake for word in arguments.words):
             continue
         with tempfile.TemporaryDirectory() as name:
-            program = build(replace(source, old, new), pathlib.Path(name), arguments.build.resolve())
-            run = subprocess.run([program], env={"PENSTOCK_SEED": "1", "PENSTOCK_CRASHES": str(10 * RUNS)}, capture_output=True, text=True,
+            program = build(simulation, replace(ROOT / source, old, new), pathlib.Path(name), arguments.build.resolve())
+            run = subprocess.run([program], env={"PENSTOCK_SEED": "1", "PENSTOCK_CRASHES": str(CRASHES)}, capture_output=True, text=True,
                                  check=False)
         found = re.findall(r"^PENSTOCK_SEED=(\d+): (.*) \(", run.stderr, re.M)
         seeds = re.findall(r"^PENSTOCK_SEED=(\d+)$", run.stderr, re.M)
         if run.returncode == 0:
             missed += 1
         print("%-70s %s" % (mistake, "NOT FOUND" if run.returncode == 0 else "seed %s: %s" % (
-            found[0] if found else (seeds[-1], "it crashes"))), flush=True)
+            found[0] if found else (seeds[-1], "it fails"))), flush=True)
     return 1 if missed else 0
 
 

@@ -7,6 +7,7 @@
 #include "broker/log/log_internal.h"
 #include "tests/sim/crash_disk.h"
 #include "tests/sim/inline_workers.h"
+#include "tests/sim/sim_window.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/temp_dir.h"
 
@@ -23,7 +24,6 @@
 
 #define CRASHES_DEFAULT 1500
 #define NODES_MAX       8192
-#define WARM_UP_BATCHES 2600 /* in a quarter of a second: the log gets a mapped tail */
 #define NOTHING         (-1) /* the parent of a first batch */
 #define PRODUCERS       4u
 #define HELD_MAX        24u
@@ -66,7 +66,7 @@ struct follower {
     int64_t cleaned;
     int64_t high_watermark;
     bool clean;
-    bool tiny;       /* batches, while the log gets busy */
+    uint64_t turn;   /* for sim_window_configure */
     unsigned one_in; /* a crash at one of so many steps; 0: none */
     unsigned crashes;
 };
@@ -308,6 +308,7 @@ static void crash(struct follower *run)
     int last;
 
     run->crashes++;
+    sim_window_note_crash(run->fixture.log);
     leave_image(run);
     snprintf(path, sizeof path, "%s/topic-0", run->image);
     last = recover(run, path);
@@ -348,11 +349,6 @@ static uint8_t *next_bytes(struct follower *run, uint32_t *ret_size)
                               .first_key = run->node_count * 10 + 1};
     uint8_t *bytes;
 
-    if (run->tiny) {
-        spec.count = 1;
-        spec.value_bytes = 1;
-        which = PRODUCERS;
-    }
     if (which < PRODUCERS) {
         spec.producer_id = 100 + which;
         spec.sequence = run->sequences[which];
@@ -397,8 +393,9 @@ static const struct node *add_node(struct follower *run, int parent)
     return node;
 }
 
-static void replicate_some(struct follower *run, unsigned count)
+static void replicate(struct follower *run)
 {
+    unsigned count = 1 + dice_roll(&run->dice, TOGETHER_MAX);
     struct log_replicated append = {.leader_epoch = run->epoch};
     uint8_t *bytes = NULL;
     int tip = run->tip;
@@ -418,30 +415,6 @@ static void replicate_some(struct follower *run, unsigned count)
     assert_int_equal(append.end_offset, end_of(run, tip));
     run->tip = tip;
     free(bytes);
-}
-
-static void replicate(struct follower *run)
-{
-    replicate_some(run, 1 + dice_roll(&run->dice, TOGETHER_MAX));
-}
-
-/* Busy enough for a mapped tail; then it moves from segment to segment. */
-static void warm_up(struct follower *run)
-{
-    struct log_config config = run->fixture.config;
-
-    config.segment_bytes = 1 << 20;
-    log_set_config(run->fixture.log, &config);
-    run->tiny = true;
-    replicate_some(run, 2);
-    manual_clock_advance_ms(&run->fixture.clock, 1000);
-    replicate_some(run, 1);
-    replicate_some(run, WARM_UP_BATCHES);
-    manual_clock_advance_ms(&run->fixture.clock, 251);
-    replicate_some(run, 1);
-    run->tiny = false;
-    workers_drain(run->fixture.workers);
-    log_set_config(run->fixture.log, &run->fixture.config);
 }
 
 static void compact(struct follower *run)
@@ -574,8 +547,9 @@ static void raise_high_watermark(struct follower *run)
 
 static void take_step(struct follower *run)
 {
-    uint32_t roll = dice_roll(&run->dice, 100);
+    uint32_t roll = dice_roll(&run->dice, 108);
 
+    sim_window_run_jobs(&run->fixture, &run->dice);
     before_step(run);
     if (roll < 40)
         replicate(run);
@@ -597,8 +571,10 @@ static void take_step(struct follower *run)
         restart(run);
     else if (roll < 98)
         log_close_files(run->fixture.log, UINT64_MAX, UINT_MAX);
-    else
+    else if (roll < 100)
         stop_consuming(run);
+    else
+        sim_window_step(&run->fixture, &run->dice);
 }
 
 static void open_log(struct follower *run)
@@ -607,6 +583,7 @@ static void open_log(struct follower *run)
     char *text = NULL;
 
     run->clean = false;
+    sim_window_configure(&run->fixture, &run->dice, run->turn++, 5000 + dice_roll(&run->dice, 20000));
     run->epoch++;
     assert_int_equal(
         log_open(&run->fixture.env, NULL, &opening, &run->fixture.config, &run->fixture.log, &text), PST_OK);
@@ -647,8 +624,6 @@ static void lose_power(struct follower *run)
 
 static void live(struct follower *run)
 {
-    if (run->fixture.env.map_landing && run->node_count + 2 * WARM_UP_BATCHES < NODES_MAX)
-        warm_up(run);
     run->one_in = 3 + dice_roll(&run->dice, 40);
     for (int i = 0; i < 120 && run->node_count + (int)TOGETHER_MAX < NODES_MAX; i++)
         take_step(run);
@@ -673,8 +648,7 @@ static unsigned simulate(uint64_t seed, const char *image)
     run->fixture.env.files = &crash_files;
     run->fixture.env.checkpoint = checkpoint_now;
     run->fixture.env.arg = run;
-    run->fixture.config.segment_bytes = 5000 + dice_roll(&run->dice, 20000);
-    run->fixture.env.map_landing = dice_hit(&run->dice, 6);
+    run->turn = seed;
     run->fixture.config.compact = dice_hit(&run->dice, 3);
     run->fixture.config.delete_retention_ms = 1000;
     run->fixture.config.index_interval_bytes = dice_roll(&run->dice, 3000);
@@ -705,6 +679,7 @@ static void every_crash_leaves_a_way_through_what_was_there(void **state)
 {
     (void)state;
     crash_disk_repeat(simulate, CRASHES_DEFAULT);
+    sim_window_expect_coverage();
 }
 
 int main(void)

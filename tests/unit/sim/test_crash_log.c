@@ -5,6 +5,7 @@
 #include "broker/log/log_internal.h"
 #include "tests/sim/crash_disk.h"
 #include "tests/sim/inline_workers.h"
+#include "tests/sim/sim_window.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/temp_dir.h"
 
@@ -20,7 +21,6 @@
 #include <cmocka.h>
 
 #define BATCHES_MAX     8192u
-#define WARM_UP_APPENDS 2600 /* in a quarter of a second: the log gets a mapped tail */
 #define PRODUCER_ID     77
 #define TXN_PRODUCER_ID 78 /* and the next ones */
 #define TXN_PRODUCERS   3u
@@ -66,7 +66,7 @@ struct run {
     int32_t txn_sequence;
     struct txn txns[TXNS_MAX]; /* by their first offset */
     unsigned txn_count;
-    bool tiny;       /* batches, while the log gets busy */
+    uint64_t turn;   /* for sim_window_configure */
     unsigned one_in; /* a crash at one of so many steps; 0: none */
     unsigned crashes;
     bool clean;
@@ -283,6 +283,7 @@ static enum crash_kind leave_image(struct run *run)
 static void crash(struct run *run)
 {
     run->crashes++;
+    sim_window_note_crash(run->fixture.log);
     recover(run, leave_image(run));
 }
 
@@ -346,10 +347,6 @@ static uint8_t *next_batch(struct run *run, uint32_t *ret_size)
                               .first_key = next_offset(run) + 1};
     uint8_t *batch;
 
-    if (run->tiny) {
-        spec.count = 1;
-        spec.value_bytes = 1;
-    }
     if (dice_hit(&run->dice, 2)) {
         spec.producer_id = PRODUCER_ID;
         spec.sequence = run->sequence;
@@ -500,8 +497,9 @@ static void compact(struct run *run)
 
 static void take_step(struct run *run)
 {
-    uint32_t roll = dice_roll(&run->dice, 100);
+    uint32_t roll = dice_roll(&run->dice, 120);
 
+    sim_window_run_jobs(&run->fixture, &run->dice);
     before_step(run);
     if (roll < 20)
         append_batch(run);
@@ -517,32 +515,14 @@ static void take_step(struct run *run)
         append_in_parts(run);
     else if (roll < 70)
         wait_for_disk(run);
-    else if (roll < 88)
-        inline_workers_run(run->fixture.workers, &run->dice);
-    else if (roll < 98)
+    else if (roll < 80)
         checkpoint(run);
-    else
+    else if (roll < 82)
         raise_start(run);
-}
-
-/* Busy enough for a mapped tail; then it moves from segment to segment. */
-static void warm_up(struct run *run)
-{
-    struct log_config config = run->fixture.config;
-
-    config.segment_bytes = 1 << 20;
-    log_set_config(run->fixture.log, &config);
-    run->tiny = true;
-    append_batch(run);
-    manual_clock_advance_ms(&run->fixture.clock, 1000);
-    append_batch(run);
-    for (int i = 0; i < WARM_UP_APPENDS; i++)
-        append_batch(run);
-    manual_clock_advance_ms(&run->fixture.clock, 251);
-    append_batch(run);
-    run->tiny = false;
-    workers_drain(run->fixture.workers);
-    log_set_config(run->fixture.log, &run->fixture.config);
+    else if (roll < 88)
+        sim_window_step(&run->fixture, &run->dice);
+    else
+        inline_workers_run(run->fixture.workers, &run->dice);
 }
 
 /* What is not in the log any more was never sent. */
@@ -569,6 +549,7 @@ static void open_log(struct run *run)
     char *text = NULL;
 
     run->clean = false; /* the marker of a clean stop goes before anything is opened */
+    sim_window_configure(&run->fixture, &run->dice, run->turn++, 10000 + dice_roll(&run->dice, 20000));
     run->epoch++;
     opening.leader_epoch++;
     assert_int_equal(
@@ -606,15 +587,12 @@ static void lose_power(struct run *run)
     assert_int_equal(rename(run->fixture.path, old), 0);
     assert_int_equal(rename(left, run->fixture.path), 0);
     crash_disk_begin(run->fixture.root, before_step, run);
-    run->one_in = 3;
+    run->one_in = 6;
 }
 
 static void live(struct run *run)
 {
-    run->one_in = 0;
-    if (run->fixture.env.map_landing && run->sent_count + 2 * WARM_UP_APPENDS < BATCHES_MAX)
-        warm_up(run);
-    run->one_in = 3;
+    run->one_in = 6;
     for (int i = 0; i < 150; i++)
         take_step(run);
 }
@@ -647,8 +625,7 @@ static unsigned simulate(uint64_t seed, const char *image)
     snprintf(run->image, sizeof run->image, "%s", image);
     log_fixture_init(&run->fixture);
     run->fixture.env.files = &crash_files;
-    run->fixture.env.map_landing = dice_hit(&run->dice, 3);
-    run->fixture.config.segment_bytes = 10000 + dice_roll(&run->dice, 20000);
+    run->turn = seed;
     run->fixture.config.compact = dice_hit(&run->dice, 3);
     run->fixture.config.delete_retention_ms = 1000;
     run->fixture.config.index_interval_bytes = dice_roll(&run->dice, 3000);
@@ -670,6 +647,7 @@ static void what_was_promised_survives_every_crash(void **state)
 {
     (void)state;
     crash_disk_repeat(simulate, CRASHES_USUAL);
+    sim_window_expect_coverage();
 }
 
 int main(void)
