@@ -1,44 +1,17 @@
 """A full disk: producers are told, readers are served, and everything goes on when there is room again.
 
-On a small tmpfs, and on ext4 in a file where loop devices may be used, in a mount namespace of its own, which goes with
-the process.  Needs root."""
-import ctypes, subprocess, sys
+On a small tmpfs, and on ext4 and XFS where loop devices may be used.  Needs root."""
+import subprocess, sys
 from faults import *
+from file_systems import Disk, Unavailable, enter_mount_namespace
+from mapping import HTTP, active_segment, produce_until_mapped
 
 STORAGE_ERROR = 56
-CLONE_NEWNS, MS_REC, MS_PRIVATE = 0x20000, 0x4000, 1 << 18
-libc = ctypes.CDLL(None, use_errno=True)
-if libc.unshare(CLONE_NEWNS) != 0 or libc.mount(None, b"/", None, MS_REC | MS_PRIVATE, None) != 0:
-    print("no mount namespace (%s): needs root" % os.strerror(ctypes.get_errno()))
+try:
+    enter_mount_namespace()
+except Unavailable as why:
+    print(why)
     sys.exit(77)
-
-
-class Disk:
-    def __init__(self, name, megabytes, ext4=False):
-        self.path = os.path.join(TMP, name)
-        os.makedirs(self.path)
-        if ext4:
-            image = self.path + ".img"
-            with open(image, "wb") as f:
-                f.truncate(megabytes << 20)
-            for command in (["mkfs.ext4", "-q", "-F", "-m", "0", image], ["mount", "-o", "loop", image, self.path]):
-                subprocess.run(command, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, timeout=60)
-            return
-        options = b"size=%dm" % megabytes
-        assert libc.mount(b"tmpfs", self.path.encode(), b"tmpfs", 0, options) == 0, os.strerror(ctypes.get_errno())
-
-    def fill(self):
-        """Down to the last page."""
-        with open(os.path.join(self.path, "ballast"), "ab", buffering=0) as f:
-            for size in (1 << 20, 4096):
-                try:
-                    while True:
-                        f.write(bytes(size))
-                except OSError:
-                    pass
-
-    def free(self):
-        os.unlink(os.path.join(self.path, "ballast"))
 
 
 def produce_until_refused(client, topic, sent, size=50000):
@@ -54,24 +27,6 @@ def produce_until_refused(client, topic, sent, size=50000):
             return error, r.string()
         assert offset == len(sent)
         sent.append(value)
-
-
-def produce_until_mapped(broker, client, sent):
-    """A partition gets a mapped tail when more than 10 MB/s came for a quarter of a second."""
-    value = b"busy" * 500
-    body = client.produce_body("t", batch([value]), acks=1)
-    for _ in range(150):
-        started = time.monotonic()
-        for _ in range(50):
-            client.send(0, 3, body)
-        for _ in range(50):
-            assert client.read_produce(client.receive()[1]) == (0, len(sent))
-            sent.append(value)
-        with open("/proc/%d/maps" % broker.process.pid) as maps:
-            if "/t-0/" in maps.read():
-                return
-        time.sleep(max(0, started + 0.004 - time.monotonic()))
-    print("this machine is too slow for a mapped tail")
 
 
 def produce_when_there_is_room(client, topic, value, sent):
@@ -100,16 +55,16 @@ def refused_without_room(broker):
     assert result.returncode == 1 and broker.dir in result.stderr and "no space left" in result.stderr, result.stderr
 
 
-def producers_are_told_and_readers_served(landing, name="disk", ext4=False):
-    disk = Disk(name + "-" + landing, 64, ext4)
-    broker = Broker("%s-%s/data" % (name, landing), ["penstock.log.map.landing.enable=" + landing])
+def producers_are_told_and_readers_served(landing, name="tmpfs"):
+    disk = Disk(name + "-" + landing, 300 if name == "xfs" else 64, name)
+    broker = Broker("%s-%s/data" % (name, landing), [HTTP, "penstock.log.map.landing.enable=" + landing])
     broker.log = os.path.join(TMP, "%s-%s.log" % (name, landing))
     broker.start()
     client, sent = broker.client(), []
     assert client.create_topic("t", configs=[("segment.bytes", "4000000")])[0] == 0
     for turn in range(3):
         if landing == "true" and turn != 1:
-            produce_until_mapped(broker, client, sent)
+            produce_until_mapped(broker, client, "t", sent)
         disk.fill()
         error, text = produce_until_refused(client, "t", sent)
         assert error == STORAGE_ERROR and "no space" in text, (error, text)
@@ -127,7 +82,7 @@ def producers_are_told_and_readers_served(landing, name="disk", ext4=False):
         if turn == 1:  # killed on a full disk: it says so at the start, and goes on when there is room
             disk.fill()
             broker.kill()
-            if not ext4:  # there the last block of a file may have room for a start
+            if name == "tmpfs":  # elsewhere the last block of a file may have room for a start
                 refused_without_room(broker)
             disk.free()
             broker.start()
@@ -150,13 +105,35 @@ def mapped_batches():
     producers_are_told_and_readers_served("true")
 
 
-def mapped_batches_on_ext4():
+def mapped_batches_on_a_device():
+    for kind in ("ext4", "xfs"):
+        try:
+            producers_are_told_and_readers_served("true", kind)
+        except Unavailable as why:
+            print("left out: %s" % why)
+
+
+def a_store_into_a_shared_block_needs_space():
+    """After cp --reflink a block that was allocated ahead is copied on write, so a full disk makes the store fault."""
     try:
-        Disk("try", 16, ext4=True)
-    except (OSError, subprocess.SubprocessError) as why:
-        print("no ext4 in a file on this machine: %s" % why)
+        disk = Disk("reflink", 300, "xfs")
+    except Unavailable as why:
+        print("left out: %s" % why)
         return
-    producers_are_told_and_readers_served("true", "ext4", ext4=True)
+    broker = Broker("reflink-data", [HTTP])
+    broker.dir = disk.path + "/data"
+    client, sent = broker.start().client(), []
+    assert client.create_topic("t")[0] == 0
+    produce_until_mapped(broker, client, "t", sent)
+    subprocess.run(["cp", "--reflink=always", active_segment(broker.dir, "t"), disk.path + "/backup"], check=True)
+    disk.fill()
+    error, text = produce_until_refused(client, "t", sent, 200)
+    assert error == STORAGE_ERROR and "space" in text, (error, text)
+    disk.free()
+    produce_when_there_is_room(client, "t", b"again", sent)
+    assert "offline" not in broker.text(), broker.text()[-3000:]
+    assert broker.restart().client().read_all("t") == sent
+    broker.stop()
 
 
 def a_start_without_room_says_so():
@@ -166,4 +143,4 @@ def a_start_without_room_says_so():
     refused_without_room(broker)
 
 
-run(written_batches, mapped_batches, mapped_batches_on_ext4, a_start_without_room_says_so)
+run(written_batches, mapped_batches, mapped_batches_on_a_device, a_store_into_a_shared_block_needs_space, a_start_without_room_says_so)

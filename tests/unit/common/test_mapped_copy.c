@@ -84,7 +84,7 @@ static void every_thread_survives_repeated_faults(void **state)
     (void)state;
     assert_int_equal(ftruncate(file.fd, FILE_BYTES / 2), 0);
     for (int i = 0; i < THREADS; i++)
-        assert_int_equal(pthread_create(&threads[i], NULL, fault_repeatedly, end), 0);
+        assert_int_equal(pthread_create(&threads[i], NULL, fault_repeatedly, end + i * 32768), 0);
     for (int i = 0; i < THREADS; i++) {
         assert_int_equal(pthread_join(threads[i], &wrong), 0);
         assert_null(wrong);

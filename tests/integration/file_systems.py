@@ -1,0 +1,91 @@
+"""File systems for one test: tmpfs, or any other on a loop device.  They are mounted in a private mount namespace, so they go away
+with the process.  Needs root."""
+import contextlib, ctypes, fcntl, struct, subprocess
+from penstock import *
+
+CLONE_NEWNS, MS_REC, MS_PRIVATE = 0x20000, 0x4000, 1 << 18
+LOOP_SET_STATUS64, LOOP_GET_STATUS64, LOOP_INFO_BYTES, LOOP_SIZE_LIMIT_AT = 0x4C04, 0x4C05, 232, 32
+MKFS_OPTIONS = {"ext4": ["-F", "-m", "0", "-b", "4096", "-E", "lazy_itable_init=0,lazy_journal_init=0"]}
+libc = ctypes.CDLL(None, use_errno=True)
+
+
+class Unavailable(Exception):
+    """This machine or this user cannot make the file system."""
+
+
+def enter_mount_namespace():
+    """Call it before the first Disk and before any thread starts."""
+    if libc.unshare(CLONE_NEWNS) != 0 or libc.mount(None, b"/", None, MS_REC | MS_PRIVATE, None) != 0:
+        raise Unavailable("no mount namespace (%s): needs root" % os.strerror(ctypes.get_errno()))
+
+
+def command(*words):
+    return subprocess.run(words, check=True, capture_output=True, text=True, timeout=120).stdout.strip()
+
+
+class Disk:
+    """Mounted at TMP/name.  XFS needs at least 300 MB and btrfs 110; the image is sparse."""
+
+    def __init__(self, name, megabytes, kind="tmpfs"):
+        self.path = os.path.join(TMP, name)
+        self.image = self.path + ".img"
+        os.makedirs(self.path)
+        try:
+            if kind == "tmpfs":
+                command("mount", "-t", "tmpfs", "-o", "size=%dm" % megabytes, "tmpfs", self.path)
+                return
+            with open(self.image, "wb") as f:
+                f.truncate(megabytes << 20)
+            command("mkfs." + kind, "-q", *MKFS_OPTIONS.get(kind, []), self.image)
+            self.mount()
+        except (OSError, subprocess.SubprocessError) as why:
+            raise Unavailable("no %s on this machine: %s" % (kind, why)) from why
+
+    def mount(self):
+        command("mount", "-o", "loop", self.image, self.path)
+        self.device = command("findmnt", "-n", "-o", "SOURCE", "--mountpoint", self.path)
+        assert self.device.startswith("/dev/loop"), self.device
+
+    def unmount(self):
+        command("umount", self.path)
+
+    def sync(self):
+        command("sync", "--file-system", self.path)
+
+    def written_bytes(self):
+        with open("/sys/block/%s/stat" % os.path.basename(self.device)) as f:
+            return int(f.read().split()[6]) * 512
+
+    def used_bytes(self):
+        info = os.statvfs(self.path)
+        return (info.f_blocks - info.f_bfree) * info.f_frsize
+
+    @contextlib.contextmanager
+    def failing(self):
+        """Every read and write of the device fails meanwhile, because the device is one page long; the image keeps its contents."""
+        with open(self.device, "rb") as device:
+            info = bytearray(fcntl.ioctl(device, LOOP_GET_STATUS64, bytes(LOOP_INFO_BYTES)))
+            whole = bytes(info)
+            struct.pack_into("Q", info, LOOP_SIZE_LIMIT_AT, 4096)
+            fcntl.ioctl(device, LOOP_SET_STATUS64, bytes(info))
+            try:
+                yield
+            finally:
+                fcntl.ioctl(device, LOOP_SET_STATUS64, whole)
+
+    def fill(self):
+        """Down to the last page."""
+        with open(os.path.join(self.path, "ballast"), "ab", buffering=0) as f:
+            info = os.statvfs(self.path)
+            bulk = info.f_bavail * info.f_frsize - (4 << 20)
+            if bulk > 0:  # quicker than writing
+                os.posix_fallocate(f.fileno(), f.tell(), bulk)
+            for size in (1 << 20, 4096):
+                try:
+                    while True:
+                        f.write(bytes(size))
+                except OSError:
+                    pass
+
+    def free(self):
+        os.unlink(os.path.join(self.path, "ballast"))

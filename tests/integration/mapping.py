@@ -1,0 +1,56 @@
+"""What a test can see of a daemon's mapped segments."""
+import glob, http.client, re
+from penstock import *
+
+HTTP = "penstock.http.listener=http://127.0.0.1:0"
+
+
+def metrics(broker):
+    """The whole numbers, by name with labels.  The broker needs the setting HTTP."""
+    port = int(re.findall(r" http.listening address=127.0.0.1:(\d+)", broker.text())[-1])
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
+    connection.request("GET", "/metrics")
+    text = connection.getresponse().read().decode()
+    connection.close()
+    return {name: int(value) for name, value in re.findall(r"^(penstock_.*) (\d+)$", text, re.M)}
+
+
+def appended_bytes(broker):
+    found = metrics(broker)
+    return {method: found['penstock_log_appended_bytes_total{method="%s"}' % method] for method in ("mmap", "write")}
+
+
+def segment_mappings(broker, folder=""):
+    """(address, length) of each mapping of a segment whose path contains `folder`."""
+    with open("/proc/%d/maps" % broker.process.pid) as maps:
+        found = [re.match(r"(\w+)-(\w+)", line) for line in maps if folder in line and line.endswith(".log\n")]
+    return [(int(m[1], 16), int(m[2], 16) - int(m[1], 16)) for m in found]
+
+
+def active_segment(directory, topic, partition=0):
+    return max(glob.glob("%s/%s-%d/*.log" % (directory, topic, partition)))
+
+
+def produce_until_mapped(broker, client, topic, sent, partition=0):
+    """Ends with a batch that was appended through the mapping, adds the values to `sent`, and returns the bytes appended."""
+    sizes = []
+
+    def produce_one():
+        value, before = os.urandom(200), appended_bytes(broker)["mmap"]
+        data = batch([value])
+        assert client.produce(topic, data, partition) == (0, len(sent))
+        sent.append(value)
+        sizes.append(len(data))
+        return appended_bytes(broker)["mmap"] - before >= len(data)
+
+    wait_for(produce_one, "an append through the mapping", 60)
+    return sum(sizes)
+
+
+def produce_to_all(client, topic, partitions, data):
+    """One request with the same batch for each of the partitions; all must be acknowledged."""
+    parts = [struct.pack(">ii", partition, len(data)) + data for partition in partitions]
+    r = client.call(0, 3, string(None) + struct.pack(">hi", 1, 60000) + array([string(topic) + array(parts)]))
+    r.take("i"), r.string()
+    errors = {r.take("ihqq")[1] for _ in range(r.take("i"))}
+    assert errors == {0}, errors

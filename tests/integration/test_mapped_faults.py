@@ -1,0 +1,107 @@
+"""A fault on a store into a mapped segment costs its log directory, as a failed write does: the daemon lives on, the batch is not
+acknowledged, and the other directory keeps working.  The cases with a failing device need root."""
+import ctypes, mmap, resource
+from file_systems import Disk, Unavailable, enter_mount_namespace, libc
+from mapping import *
+
+STORAGE_ERROR = 56
+SYS_PROCESS_MADVISE, MADV_PAGEOUT = 440, 21
+
+
+class Scene:
+    """A daemon with one partition in each of two log directories; the one in `bad_dir` appends through its mapping."""
+
+    def __init__(self, name, parent=TMP):
+        self.broker = Broker(name, [HTTP])
+        self.bad_dir = os.path.join(parent, name + "-bad")
+        self.broker.settings.append("log.dirs=%s,%s" % (self.broker.dir, self.bad_dir))
+        self.client = self.broker.start().client()
+        assert self.client.create_topic("t", 2)[0] == 0
+        self.bad = 0 if os.path.isdir(self.bad_dir + "/t-0") else 1
+        self.sent = []
+        self.end = 0
+        while self.end < 3 * mmap.PAGESIZE or not 100 < self.end % mmap.PAGESIZE < mmap.PAGESIZE - 1000:
+            self.end += produce_until_mapped(self.broker, self.client, "t", self.sent, self.bad)
+        self.segment = active_segment(self.bad_dir, "t", self.bad)
+
+    def produce(self, value):
+        error, offset = self.client.produce("t", batch([value]), self.bad)
+        if error == 0:
+            assert offset == len(self.sent)
+            self.sent.append(value)
+        return error
+
+    def expect_offline(self):
+        assert self.produce(b"later") == STORAGE_ERROR
+        assert self.client.fetch("t", 0, self.bad)[0] == STORAGE_ERROR
+        wait_for(lambda: any("log.offline" in line and self.bad_dir in line for line in self.broker.text().splitlines()), "log.offline")
+        others = []
+        produce_until_mapped(self.broker, self.client, "t", others, 1 - self.bad)
+        assert self.client.read_all("t", 1 - self.bad) == others
+        self.broker.process.send_signal(signal.SIGTERM)
+        assert self.broker.process.wait(60) == 1, self.broker.text()[-3000:]
+
+    def expect_after_restart(self, values):
+        client = self.broker.start().client()
+        assert client.read_all("t", self.bad) == values
+        produce_until_mapped(self.broker, client, "t", list(values), self.bad)
+        self.broker.stop()
+
+
+def a_segment_is_truncated_from_outside():
+    """The next batch fits into the page in which the last one ends, so only the first two cases make its store fault."""
+    lengths = {"empty": lambda end: 0, "page-boundary": lambda end: end - end % mmap.PAGESIZE, "one-byte": lambda end: end - 1,
+               "last-batch": lambda end: end, "inside-next-batch": lambda end: end + 30}
+    for name, length in lengths.items():
+        scene = Scene(name)
+        os.truncate(scene.segment, length(scene.end))
+        assert scene.produce(b"x" * 100) == STORAGE_ERROR, name
+        scene.expect_offline()
+        scene.expect_after_restart(scene.sent[:length(scene.end) // (scene.end // len(scene.sent))])
+
+
+def evict(scene):
+    """Makes the kernel drop the pages of the mapped segment, as it does when memory is short."""
+    process = os.pidfd_open(scene.broker.process.pid)
+    with open(scene.segment, "rb") as f:
+        os.fsync(f.fileno())
+        for address, length in segment_mappings(scene.broker, scene.bad_dir):
+            part = (ctypes.c_size_t * 2)(address, length)
+            if libc.syscall(SYS_PROCESS_MADVISE, process, part, ctypes.c_size_t(1), MADV_PAGEOUT, 0) < 0:
+                raise Unavailable("no process_madvise: " + os.strerror(ctypes.get_errno()))
+        os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    os.close(process)
+
+
+def an_evicted_page_cannot_be_read_back():
+    for kind, size in (("ext4", 100), ("xfs", 6000)):  # ordinary and non-temporal stores
+        try:
+            enter_mount_namespace()
+            disk = Disk(kind, 320, kind)
+            scene = Scene("evicted-" + kind, disk.path)
+            evict(scene)
+            assert scene.produce(b"the device still works") == 0
+            disk.sync()
+            evict(scene)
+        except Unavailable as why:
+            print("left out: %s" % why)
+            continue
+        with disk.failing():
+            assert scene.produce(b"x" * size) == STORAGE_ERROR, kind
+            scene.expect_offline()
+        disk.unmount()
+        disk.mount()
+        scene.expect_after_restart(scene.sent)
+
+
+def any_other_bus_error_still_ends_the_daemon():
+    if is_sanitized():  # the sanitizer's own handler reports it
+        return
+    scene = Scene("signal")
+    resource.prlimit(scene.broker.process.pid, resource.RLIMIT_CORE, (0, 0))
+    scene.broker.process.send_signal(signal.SIGBUS)
+    assert scene.broker.process.wait(60) == -signal.SIGBUS
+    scene.expect_after_restart(scene.sent)
+
+
+run(a_segment_is_truncated_from_outside, an_evicted_page_cannot_be_read_back, any_other_bus_error_still_ends_the_daemon)
