@@ -256,7 +256,7 @@ unit-bins: $(UNIT_BIN) $(FUZZ_BIN) $(BUILD)/penstockd-faults $(STATIC)
 fuzz-bins: $(FUZZ_BIN)
 
 # --- checks ---
-.PHONY: deps check check-unit check-integration check-sanitize check-clients check-cluster check-browser check-librdkafka fuzz soak lint demo install uninstall format
+.PHONY: deps check check-unit check-integration check-sanitize check-threads check-clients check-cluster check-browser check-librdkafka fuzz soak lint demo install uninstall format
 JOBS ?= 2
 
 deps: ## install the packages needed to build and test (Debian, Ubuntu), as conf/deps.sh does where there is no make yet
@@ -271,12 +271,16 @@ check-unit: unit-bins ## the unit tests alone
 check-integration: all unit-bins ## the tests that run the daemon alone
 	tests/run --jobs $(JOBS) --build $(BUILD) --only integration
 
-check-sanitize: ## unit and integration tests under ASan+UBSan, unit and library tests under TSan
+check-sanitize: ## unit and integration tests under ASan+UBSan, threaded tests under TSan
 	$(MAKE) CONFIG=asan all unit-bins
 	tests/run --jobs $(JOBS) --build build/asan
-	$(MAKE) CONFIG=tsan all unit-bins
-	tests/run --jobs $(JOBS) --build build/tsan --only unit
-	tests/run --jobs $(JOBS) --build build/tsan test_client
+	$(MAKE) check-threads
+
+# The simulations run their workers inline, so TSan has nothing to find in them.
+THREADED_SRC = $(shell grep -lE 'pthread_create|workers_new|stage_open|daemon_start|log_fixture' $(filter-out tests/unit/sim/%,$(UNIT_SRC)))
+check-threads: ## the tests that run threads, under TSan
+	$(MAKE) CONFIG=tsan build/tsan/penstockd build/tsan/penstock $(THREADED_SRC:%.c=build/tsan/%)
+	tests/run --jobs $(JOBS) --build build/tsan --exact $(basename $(patsubst tests/integration/%,%,$(THREADED_SRC:tests/unit/%=%)))
 
 KILLS   ?= 200
 CRASHES ?= 1000000
@@ -291,7 +295,7 @@ check-clients: all unit-bins ## tests with other people's Kafka clients, as far 
 	tests/clients/run --build $(BUILD)
 
 CLUSTER_ARGS ?=
-check-cluster: all ## three brokers beside Apache Kafka's controllers, broken in every way under load (4 minutes; CLUSTER_ARGS=--soak: an hour)
+check-cluster: all $(BUILD)/penstockd-faults ## three brokers beside Apache Kafka's controllers, broken in every way under load (4 minutes; CLUSTER_ARGS=--soak: an hour)
 	tests/cluster/run --build $(BUILD) $(CLUSTER_ARGS)
 
 check-browser: all ## the console in a real browser (conf/deps.sh --browser installs it)

@@ -1,7 +1,8 @@
 #!/bin/sh
-# Installs the packages that building and testing need, on Debian and Ubuntu: deps.sh [--develop | --browser]
+# Installs the packages that building and testing need, on Debian and Ubuntu: deps.sh [--develop | --browser | --cluster]
 #
-# --develop adds the linters, clang, and what more tests use; --browser what the console's tests use.
+# --develop adds the linters, clang, and what more tests use; --browser what the console's tests use;
+# --cluster Java and Maven, for Apache Kafka's controllers.
 # Does nothing when all are there; else it needs root or sudo.
 set -eu
 
@@ -11,12 +12,16 @@ develop='abigail-tools busybox-static clang clang-format cmake cppcheck git kcat
     shellcheck btrfs-progs xfsprogs'
 browser=chromium
 command -v npm >/dev/null || browser="$browser nodejs npm"
+cluster=
+command -v javac >/dev/null || cluster=default-jdk-headless
+command -v mvn >/dev/null || cluster="$cluster maven"
 
 case ${1-} in
 '') wanted="$build $tests" ;;
 --develop) wanted="$build $tests $develop" ;;
 --browser) wanted="$build $tests $browser" ;;
-*) sed -n '2,5s/^# \{0,1\}//p' "$0"; exit 2 ;;
+--cluster) wanted="$build $tests $cluster" ;;
+*) sed -n '2,6s/^# \{0,1\}//p' "$0"; exit 2 ;;
 esac
 
 if ! command -v apt-get >/dev/null; then
