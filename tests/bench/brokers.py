@@ -11,6 +11,8 @@ CONGESTION = "/proc/sys/net/ipv4/tcp_congestion_control"
 DELETE_SOON = "log.segment.delete.delay.ms=1000"  # what one pass has written must not fill the disk, nor load it in the next
 WARM_BYTES = 4 << 30
 RDKAFKA_SOURCE = "/usr/share/doc/librdkafka-dev/examples/rdkafka_performance.c"
+# rdkafka_performance lingers for a second, which would be part of every throughput; 5 ms is the library's default.
+RDKAFKA_SETTINGS = ["-X", "linger.ms=5", "-X", "log_level=2", "-X", "broker.address.family=v4"]
 
 
 class Unavailable(Exception):
@@ -33,11 +35,11 @@ class Clock:
         return time.clock_gettime(self.clock)
 
 
-def level_ground():
+def level_ground(load_bytes=WARM_BYTES):
     """Right before a load.  Nobody is to pay for somebody else's dirty pages, nor for memory that a virtual machine has handed back
     to its host: the first touch of that costs three times as much as producing.  What is touched here stays for some seconds."""
     os.sync()
-    size = min(WARM_BYTES, os.sysconf("SC_AVPHYS_PAGES") // 2 * mmap.PAGESIZE)
+    size = min(WARM_BYTES, (2 * load_bytes >> 21 << 21) + (128 << 20), os.sysconf("SC_AVPHYS_PAGES") // 2 * mmap.PAGESIZE)
     with mmap.mmap(-1, size, flags=mmap.MAP_PRIVATE) as memory:
         with contextlib.suppress(OSError):  # a kernel without them
             memory.madvise(mmap.MADV_HUGEPAGE)  # freed whole, as large folios need it
@@ -47,6 +49,10 @@ def level_ground():
 class Conditions:
     """One processor for the broker, one for the clients; a congestion control that fits loopback (bbr makes it up to 13 times
     dearer); a folder that is removed.  All put back at the end."""
+
+    def __init__(self, tune=True):
+        """tune=False leaves the machine's congestion control alone."""
+        self.tune = tune
 
     def __enter__(self):
         cpus = sorted(os.sched_getaffinity(0))
@@ -65,6 +71,8 @@ class Conditions:
         shutil.rmtree(self.folder, ignore_errors=True)
 
     def set_congestion(self, name):
+        if not self.tune:
+            return
         try:
             with open(CONGESTION, "w") as f:
                 f.write(name)
@@ -126,7 +134,17 @@ class Broker:
     def stop(self):
         if self.process:
             self.process.terminate()
-            self.process.wait(120)
+            try:
+                self.process.wait(120)
+            except subprocess.TimeoutExpired:
+                self.kill()
+        self.process = None
+
+    def kill(self):
+        """For a broker whose data is thrown away."""
+        if self.process:
+            self.process.kill()
+            self.process.wait()
         self.process = None
 
     def erase(self):
@@ -139,6 +157,13 @@ class Broker:
             with open(name, "rb", buffering=0) as segment:
                 while segment.read(1 << 20):
                     pass
+
+    def wait_for_deletions(self, seconds=8):
+        """Brokers remove the files of deleted topics in the background, which must not fall into the next load."""
+        end = time.monotonic() + seconds
+        patterns = [os.path.join(self.folder, *below, name) for below in ([], ["*"]) for name in ("*-delete", "bench-*")]
+        while time.monotonic() < end and any(glob.glob(pattern) for pattern in patterns):
+            time.sleep(0.1)
 
     def rss_mb(self):
         with open("/proc/%d/status" % self.process.pid) as f:

@@ -1,6 +1,7 @@
 /* The least a broker can spend: the system calls of a request with nothing between them.
  *
- *   floor produce BYTES REQUESTS FILE   receives requests of so many bytes, writes each to the file, answers
+ *   floor produce BYTES REQUESTS FILE   receives requests of so many bytes, writes each to the file, answers;
+ *                                       CLIENT_RATE limits the requests a second, as a slower client does
  *   floor consume BYTES REQUESTS FILE   answers each request with so many bytes of the file by sendfile
  *   floor relay BYTES REQUESTS FILE     1,000 requests a second: as produce, and the bytes go on to a second
  *                                       connection, which asks for the next ones
@@ -28,7 +29,7 @@ enum {
     ACK_BYTES = 52,
     ASK_BYTES = 100,
     BUFFER_BYTES = 2 << 20,
-    FILE_BYTES_MAX = 1 << 30,
+    FILE_BYTES_MAX = 1 << 29,
     PIPELINE = 4, /* requests a producer has under way */
     RATE = 1000,
 };
@@ -65,9 +66,23 @@ static void deliver(int fd, size_t length)
 
 /* ---- the other ends ---- */
 
+static double now_s(void)
+{
+    struct timespec now;
+
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
+}
+
 static void produce(int fd, size_t length, long requests)
 {
+    const char *rate = getenv("CLIENT_RATE");
+    double gap_s = rate == NULL ? 0 : 1 / atof(rate);
+    double began_s = now_s();
+
     for (long i = 0; i < requests + PIPELINE; i++) {
+        while (now_s() < began_s + (double)i * gap_s)
+            continue; /* a busy client does not sleep */
         if (i < requests)
             deliver(fd, length);
         if (i >= PIPELINE)

@@ -5,7 +5,7 @@ from brokers import Clock, Client
 
 CONNECTIONS = 5000
 PARTITIONS = 1000
-STARTS = 9
+STARTS = 7
 
 
 def with_connections(broker, count):
@@ -41,7 +41,7 @@ def idle_percent(brokers):
 
 def of_penstocks(brokers, clients, gigabytes):
     """A clean stop between all of them: what counts is that data and partitions cost no time at the start."""
-    found = {"first answer ms": starts_ms(brokers, anew=True), "idle MB": [broker.rss_mb() for broker in brokers],
+    found = {"first response ms": starts_ms(brokers, anew=True), "idle MB": [broker.rss_mb() for broker in brokers],
              "idle CPU %": idle_percent(brokers),
              "MB with %d connections" % CONNECTIONS: [with_connections(broker, CONNECTIONS) for broker in brokers]}
     for broker in brokers:
@@ -49,11 +49,11 @@ def of_penstocks(brokers, clients, gigabytes):
         broker.start()
         clients.create(broker, "many", PARTITIONS)
     found["MB with %d partitions" % PARTITIONS] = [broker.rss_mb() for broker in brokers]
-    found["first answer ms with %d partitions" % PARTITIONS] = starts_ms(brokers)
+    found["first response ms with %d partitions" % PARTITIONS] = starts_ms(brokers)
     for broker in brokers:
         clients.create(broker, "large", 1)
-        clients.measure(broker, "produce", "large", 16384, int(gigabytes * 1e9 / 16384), 1, [])
-    found["first answer ms with %g GB of data more" % gigabytes] = starts_ms(brokers)
+        clients.perf(broker, "produce", "large", int(gigabytes * 1e9 / 16384), 16384)
+    found["first response ms with %g GB of data more" % gigabytes] = starts_ms(brokers)
     for broker in brokers:
         broker.stop()
         broker.erase()
@@ -61,14 +61,8 @@ def of_penstocks(brokers, clients, gigabytes):
 
 
 def of_kafka(broker):
-    found = {"first answer ms": broker.start()}
+    """Leaves it running."""
+    found = {"first response ms": broker.start()}
     time.sleep(2)
     found["idle MB"] = broker.rss_mb()
-    broker.stop()
-    broker.erase()
     return found
-
-
-def footprint(brokers, clients, quick):
-    found = of_penstocks([broker for broker in brokers if broker.name != "kafka"], clients, 0.5 if quick else 10)
-    return found | {broker.name: of_kafka(broker) for broker in brokers if broker.name == "kafka"}

@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
-"""What three replicas cost, beside three brokers of Apache Kafka: processor time, latency, failover, catching up.
+"""What three replicas cost, beside three brokers of Apache Kafka.
 
-  tests/bench/replicated.py              3 passes, 6 minutes; the table goes to standard output
-  tests/bench/replicated.py --record     and into tests/bench/README.md
-  tests/bench/replicated.py --quick      does it all work? Figures to be thrown away
+  tests/bench/replicated.py cost         CPU time and latency
+  tests/bench/replicated.py failures     failover and catching up, which take about two minutes a pass
+  tests/bench/replicated.py --record     both, into tests/bench/README.md
 
-Two clusters, each of one controller of Apache Kafka's and three brokers, run side by side and take turns. Records are produced with
-acks=all to topics of three replicas, min.insync.replicas=2. Processor time is that of all three brokers together."""
+Each cluster has three brokers and one controller of Apache Kafka's; they run side by side and take turns. Records are produced with
+acks=all to topics of three replicas, min.insync.replicas=2. CPU time is that of all three brokers together."""
 import argparse
+import functools
 import json
 import os
 import re
@@ -22,8 +23,9 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
-from brokers import HERE, ROOT, Clock, Conditions, Unavailable, build, level_ground
-from tables import number, record, table
+from brokers import HERE, ROOT, RDKAFKA_SETTINGS, Conditions, build, level_ground
+from method import APPEND_WRITE, MODES_TOLERANCE, Failed, Meter, Series, add_arguments
+from tables import record, spread, table
 
 sys.path.insert(0, os.path.join(ROOT, "tests", "cluster"))
 import install
@@ -37,41 +39,40 @@ HEARTBEATS = "broker.heartbeat.interval.ms=2000"  # the default of both: a sessi
 DEATHS = [(signal.SIGKILL, True), (signal.SIGKILL, False), (signal.SIGSTOP, False)]
 
 
-class Failed(install.Failure):
-    """A client did not do what was asked."""
-
-
 class Three:
-    """One of the two clusters."""
+    """One of the clusters: auto or write (Penstock's append modes), or kafka."""
 
     def __init__(self, name: str, conditions: Conditions, tool: str) -> None:
         self.name, self.conditions, self.tool = name, conditions, tool
         os.environ["PENSTOCK_TMP"] = penstock.TMP = os.path.join(conditions.folder, name)
         self.cluster = nodes.Cluster(os.path.join(penstock.TMP, "cluster"), session_ms=9000)
-        self.routes = Routes(self.cluster)
+        self.routes, self.topics = Routes(self.cluster), 0
 
     def start(self) -> None:
         penstock.TMP = os.path.join(self.conditions.folder, self.name)
         self.cluster.start()
         for node in (1, 2, 3):
-            if self.name == "penstock":
-                self.cluster.add(node, [HEARTBEATS]).start()
+            if self.name != "kafka":
+                self.cluster.add(node, [HEARTBEATS, *([APPEND_WRITE] if self.name == "write" else [])]).start()
             else:
                 self.cluster.add_apache(node, jvm=install.SERVER_JVM)
 
     def brokers(self) -> dict:
-        return self.cluster.brokers if self.name == "penstock" else self.cluster.apache
+        return self.cluster.brokers if self.name != "kafka" else self.cluster.apache
 
-    def run(self, *command: str, seconds: int = 300) -> str:
+    def run(self, *command: str, seconds: int = 90) -> str:
         done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=seconds,
                               text=True, errors="replace", preexec_fn=self.conditions.on_client_cpu, check=False)
         if done.returncode:
             raise Failed("%s, %s: %s" % (self.name, " ".join(command[:3]), done.stdout.strip()[-400:]))
         return done.stdout
 
-    def create(self, topic: str, partitions: int) -> None:
+    def create(self, partitions: int) -> str:
+        self.topics += 1
+        topic = "bench-%d" % self.topics
         self.run(self.tool, "topics", "create", topic, "-b", self.cluster.bootstrap(), "-p", str(partitions), *REPLICATED, "-q")
         nodes.eventually(lambda: self.in_sync(topic), 60, "all replicas of %s in sync" % topic)
+        return topic
 
     def describe(self, topic: str) -> list:
         return json.loads(self.run(self.tool, "topics", "describe", topic, "-J", "-b", self.cluster.bootstrap()))["partitions"]
@@ -84,22 +85,15 @@ class Three:
 
 def produce(three: Three, rdkafka: str, topic: str, count: int) -> None:
     out = three.run(rdkafka, "-b", three.cluster.bootstrap(), "-t", topic, "-q", "-c", str(count), "-P", "-s", str(RECORD_BYTES), "-a", "-1",
-                    "-X", "log_level=2", "-X", "broker.address.family=v4")
+                    *RDKAFKA_SETTINGS)
     found = re.search(r"(\d+) delivered \(offset -?\d+, 0 failed\)", out)
     if not found or int(found[1]) < count:
         raise Failed("not all records went through: " + out.strip()[-300:])
 
 
-def cost(three: Three, rdkafka: str, topic: str, count: int) -> float:
-    """CPU-seconds a GB, of all brokers; replicas have everything when the last record is acknowledged"""
-    clocks = [Clock(broker.process.pid) for broker in three.brokers().values()]
-    produce(three, rdkafka, topic, count)
-    return sum(clock.seconds() for clock in clocks) * 1e9 / (count * RECORD_BYTES)
-
-
-def latency(three: Three, topic: str, count: int, bootstrap: str = "") -> dict:
+def latency(three: Three, topic: str, count: int, bootstrap: str = "", rate: int = 500) -> dict:
     out = three.run(three.tool, "perf", "produce", "-J", "-q", "-b", bootstrap or three.cluster.bootstrap(), "-t", topic, "-n", str(count),
-                    "-s", "1024", "-r", "500", "-X", "linger.ms=0")
+                    "-s", "1024", "-r", str(rate), "-X", "linger.ms=0")
     return json.loads(out.strip().splitlines()[-1])["latency_ms"]
 
 
@@ -160,90 +154,114 @@ def write_bare(folder: str, size: int) -> None:
                        check=True)
 
 
-def catch_up(three: Three, rdkafka: str, topic: str, count: int) -> list[float]:
+def catch_up(three: Three, rdkafka: str, topic: str, other: str, count: int) -> list[float]:
     """MB/s that a broker takes which was away while the records were written; p99 of others' records meanwhile, and beside dd"""
     broker = three.brokers()[3]
     broker.stop()
     produce(three, rdkafka, topic, count)
     level_ground()
     broker.start()
-    seconds, p99 = p99_beside(three, topic + "-one", lambda: nodes.eventually(lambda: three.in_sync(topic), 300, "caught up"))
+    seconds, p99 = p99_beside(three, other, lambda: nodes.eventually(lambda: three.in_sync(topic), 300, "caught up"))
     level_ground()
-    _, bare = p99_beside(three, topic + "-one", lambda: write_bare(three.conditions.folder, count * RECORD_BYTES))
+    _, bare = p99_beside(three, other, lambda: write_bare(three.conditions.folder, count * RECORD_BYTES))
     return [count * RECORD_BYTES / 1e6 / seconds, p99, bare]
 
 
-MEASURES = [("produce 1 KB, acks=all", "CPU-s/GB", 0.33), ("acknowledged, p50", "ms", None), ("acknowledged, p99", "ms", None),
-            ("kill -9 to the next acknowledgement", "ms", None), ("the same, and nobody starts it again", "ms", None),
-            ("a machine falls silent, to the next acknowledgement", "ms", None),
-            ("catching up", "MB/s", None), ("acknowledged meanwhile, p99", "ms", None),
-            ("the same while `dd` writes as much instead", "ms", None)]
+BULK, STEADY, FAILURES = "produce 1 KB, acks=all", "500 records a second", "failures"
+BULK_TARGET = 0.33
+FAILURE_FIGURES = ["kill -9 to the next acknowledgement, ms", "the same if the broker is not restarted, ms",
+                   "SIGSTOP to the next acknowledgement, ms", "catching up, MB/s", "p99 of other producers meanwhile, ms",
+                   "the same while `dd` writes as much instead, ms"]
 
 
-def one_pass(three: Three, rdkafka: str, options: argparse.Namespace, turn: int) -> list[float]:
-    topic = "bench-%d" % turn
-    three.create(topic, 3)
-    three.create(topic + "-one", 1)
-    level_ground()
-    cpu = cost(three, rdkafka, topic, options.records)
-    steady = latency(three, topic + "-one", options.records // 100)
-    return [cpu, steady["p50"], steady["p99"], *(failover(three, topic + "-one", *death) for death in DEATHS),
-            *catch_up(three, rdkafka, topic, 3 * options.records)]
+def bulk_load(three: Three, rdkafka: str, count: int) -> dict:
+    """The replicas have everything when the last record is acknowledged."""
+    topic = three.create(3)
+    level_ground(3 * count * RECORD_BYTES)
+    meter = Meter(*three.brokers().values())
+    produce(three, rdkafka, topic, count)
+    return {BULK: meter.stop(1e9 / (count * RECORD_BYTES))}
 
 
-def rows(results: dict) -> list:
-    lines = [["", "unit", *results, *(["of Kafka's", "goal"] if "kafka" in results else [])]]
-    for i, (name, unit, goal) in enumerate(MEASURES):
-        passes = [[values[i] for values in results[who]] for who in results]
-        lines.append([name, unit, *("%s (%s–%s)" % (number(statistics.median(v)), number(min(v)), number(max(v))) for v in passes)])
-        if "kafka" in results:
-            share = statistics.median(passes[0]) / statistics.median(passes[1])
-            lines[-1] += [number(share), "" if goal is None else "%s (%s)" % ("reached" if share <= goal else "not reached", goal)]
-    return lines
+def steady_load(three: Three, count: int, rate: int = 500) -> dict:
+    topic = three.create(1)
+    level_ground(0)
+    meter = Meter(*three.brokers().values())
+    found = latency(three, topic, count, rate=rate)
+    return {STEADY: {**meter.stop(1e6 / count), "p50": found["p50"], "p99": found["p99"]}}
 
 
-def measure(options: argparse.Namespace, conditions: Conditions, clusters: list) -> str:
-    tool = os.path.join(options.build, "penstock")
-    rdkafka, why_not = build.rdkafka_performance(conditions.folder)
-    if why_not:
-        raise Unavailable(why_not)
-    clusters += [Three(name, conditions, tool) for name in (["penstock"] if options.no_kafka else ["penstock", "kafka"])]
-    for three in clusters:
-        three.start()
-    results: dict = {three.name: [] for three in clusters}
-    for turn in range(0 if options.quick else -1, options.passes):  # one is discarded: Kafka's compiler warms up
-        for three in clusters:
-            values = one_pass(three, rdkafka, options, turn + 1)
-            print("# pass %d, %s: %s" % (turn + 1, three.name, ", ".join(map(number, values))), file=sys.stderr, flush=True)
-            if turn >= 0:
-                results[three.name].append(values)
-    return "%s\n\n%s; %d passes of %s records." % (table(rows(results)), conditions.describe(), options.passes, "{:,}".format(options.records))
+def failures_load(three: Three, rdkafka: str, count: int) -> dict:
+    topic, other = three.create(3), three.create(1)
+    values = [*(failover(three, other, *death) for death in DEATHS), *catch_up(three, rdkafka, topic, other, 3 * count)]
+    return {FAILURES: dict(zip(FAILURE_FIGURES, values))}
 
 
-def main() -> None:
+def cost_table(series: Series, names: list[str]) -> list:
+    rows = [["", *names, "auto / kafka", "target", "auto / write", "target"]]
+    for row, unit, target in ((BULK, "CPU-s/GB", BULK_TARGET), (STEADY, "µs of CPU time a record", None)):
+        rows.append(["%s, %s" % (row, unit), *(series.cost(row, name) for name in names), *series.judged(row, "kafka", "total", target),
+                     *series.judged(row, "write", "total", MODES_TOLERANCE)])
+    for key in ("p50", "p99"):
+        rows.append(["%s, %s until acknowledged, ms" % (STEADY, key), *(spread(series.values(STEADY, name, key)) for name in names),
+                     *series.judged(STEADY, "kafka", key, None), *series.judged(STEADY, "write", key, None)])
+    return rows
+
+
+def failures_table(series: Series, names: list[str]) -> list:
+    return [["", *names], *([key, *(spread(series.values(FAILURES, name, key)) for name in names)] for key in FAILURE_FIGURES)]
+
+
+def measure(part: str, options: argparse.Namespace, conditions: Conditions, rdkafka: str, clusters: list[Three]) -> int:
+    """Prints the part's table, and returns how many loads failed.  The caller stops the clusters."""
+    series, count = Series(options.quick, options.passes, options.minutes), options.records
+    for name in ["auto", *(["write"] if part == "cost" else []), *([] if options.no_kafka else ["kafka"])]:
+        clusters.append(Three(name, conditions, os.path.join(options.build, "penstock")))
+        clusters[-1].start()
+    loads = {BULK: lambda three: bulk_load(three, rdkafka, count), STEADY: lambda three: steady_load(three, count // 200)}
+    if not options.no_kafka:  # a fast steady load first, so that the JIT compiler sees enough small requests
+        series.attempt("kafka, a fast steady load", steady_load, clusters[-1], count // 10, 3000)
+        series.warm_up({name: functools.partial(load, clusters[-1]) for name, load in loads.items()})
+    if part == FAILURES:
+        loads = {FAILURES: lambda three: failures_load(three, rdkafka, count)}
+        series.notes.append("A broker that was killed comes back cold.")
+    text = ""
+    for _ in series.turns():
+        for name, load in loads.items():
+            for three in series.in_order(clusters):
+                series.measure(three.name, name, functools.partial(load, three))
+        rows = (cost_table if part == "cost" else failures_table)(series, [three.name for three in clusters])
+        text = "%s\n\n%s A pass has %s records." % (table(rows), series.describe(conditions), format(count, ","))
+        if options.record:
+            record(os.path.join(HERE, "README.md"), "cluster %s figures" % part, text, "tests/bench/replicated.py " + part)
+    print(text)
+    return series.failures
+
+
+def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--build", default=os.path.join(ROOT, "build/release"))
-    parser.add_argument("--quick", action="store_true")
-    parser.add_argument("--record", action="store_true")
-    parser.add_argument("--no-kafka", action="store_true", help="our three brokers alone")
-    parser.add_argument("--passes", type=int, default=3)
+    add_arguments(parser, ROOT, passes=3)
     parser.add_argument("--records", type=int, default=300000, help="of 1 KB, in one pass")
+    parser.add_argument("part", nargs="?", choices=["cost", FAILURES], help="default: both")
     options = parser.parse_args()
-    os.environ["PENSTOCK_BUILD"] = penstock.BUILD = options.build
+    os.environ["PENSTOCK_BUILD"] = penstock.BUILD = options.build = os.path.abspath(options.build)
     if options.quick:
-        options.passes, options.records = 1, 50000
-    with Conditions() as conditions:
-        clusters: list[Three] = []
-        try:
-            text = measure(options, conditions, clusters)
-        except (Unavailable, Failed, install.Skip) as why:
-            sys.exit(str(why))
-        finally:
-            for three in clusters:
-                three.cluster.stop()
-    print(text + ("\nA quick run: nothing was warm, the figures say nothing." if options.quick else ""))
-    if options.record:
-        record(os.path.join(HERE, "README.md"), "cluster figures", text, "tests/bench/replicated.py")
+        options.records = 10000
+    failures = 0
+    for part in [options.part] if options.part else ["cost", FAILURES]:
+        with Conditions(tune=not options.quick) as conditions:
+            rdkafka, why_not = build.rdkafka_performance(conditions.folder)
+            if why_not:
+                sys.exit(why_not)
+            clusters: list[Three] = []
+            try:
+                failures += measure(part, options, conditions, rdkafka, clusters)
+            except install.Skip as why:
+                sys.exit(str(why))
+            finally:
+                for three in clusters:
+                    three.cluster.stop()
+    return 1 if failures else 0
 
 
-main()
+sys.exit(main())

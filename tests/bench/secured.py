@@ -1,18 +1,18 @@
 #!/usr/bin/env python3
 """What encryption and logins cost the broker, beside Apache Kafka: records over TLS, and connections.
 
-  tests/bench/secured.py              5 passes, 8 minutes; the table goes to standard output
+  tests/bench/secured.py              the table goes to standard output
   tests/bench/secured.py --record     and into tests/bench/README.md
-  tests/bench/secured.py --quick      does it all work? Figures to be thrown away
 
-Both brokers run all the time, with the same certificate, and take turns in each workload.  Only the processor time of the
-broker's process counts, so that others on the machine disturb little.  The table has medians, and the lowest and highest pass."""
-import argparse, base64, functools, hashlib, hmac, os, re, ssl, statistics, struct, subprocess, sys, time
+All brokers run all the time, with the same certificate, and take turns in each workload."""
+import argparse, base64, functools, hashlib, hmac, os, re, ssl, struct, subprocess, sys
 
-from brokers import HERE, ROOT, Clock, Conditions, Kafka, Penstock, Unavailable, build, level_ground
+from brokers import HERE, RDKAFKA_SETTINGS, ROOT, Clock, Conditions, Kafka, Penstock, Unavailable, build, level_ground
 import install, kafka
+from loads import create, delete
+from method import APPEND_WRITE, MODES_TOLERANCE, Failed, Meter, Series, add_arguments
 from penstock import Client, string
-from tables import number, record, table
+from tables import record, table
 
 USER, PASSWORD, MECHANISM = "bench", "changeit", "SCRAM-SHA-512"
 RECORD_BYTES = 1024
@@ -20,23 +20,11 @@ LISTENERS = ("SSL", "SASL_PLAINTEXT", "SASL_SSL")
 RECORDS = {"produce": ["-P", "-s", str(RECORD_BYTES), "-a", "1"],
            "consume": ["-C", "-o", "beginning", "-X", "fetch.max.bytes=1048576", "-X", "fetch.message.max.bytes=1048576",
                        "-X", "queued.min.messages=10000000", "-X", "queued.max.messages.kbytes=2097151"]}
-WORKLOADS = [  # name, kind, listener, share of Kafka's processor time to stay below
-    ("produce, plain text", "produce", "PLAINTEXT", None),
-    ("consume, plain text", "consume", "PLAINTEXT", None),
-    ("produce, TLS", "produce", "SSL", 0.5),
-    ("consume, TLS", "consume", "SSL", 0.5),
-    ("connect, plain text", "connect", "PLAINTEXT", None),
-    ("connect, TLS", "connect", "SSL", None),
-    ("connect, TLS with P-384", "connect", "SSL", None),
-    ("connect, SCRAM", "connect", "SASL_PLAINTEXT", None),
-    ("connect, TLS and SCRAM", "connect", "SASL_SSL", None)]
+TRANSFERS = {"plain text": ("PLAINTEXT", None), "TLS": ("SSL", 0.5)}  # the listener, and the target as a share of Kafka's CPU time
+CONNECTS = {"connect, plain text": "PLAINTEXT", "connect, TLS": "SSL", "connect, TLS with P-384": "SSL", "connect, SCRAM": "SASL_PLAINTEXT",
+            "connect, TLS and SCRAM": "SASL_SSL"}
 CURVES = {"connect, TLS with P-384": "secp384r1"}  # for the exchange of keys; the client's only offer
 USUAL_CURVE = "prime256v1"
-WARM_UP_PASSES = 3  # for Kafka alone: after one its connections still cost twice what they do later, records over TLS, too
-
-
-class Failed(Exception):
-    """A client did not do what was asked."""
 
 
 # ---- brokers with every kind of listener ----
@@ -54,8 +42,8 @@ def listener_settings(ports, certificates, controller=None):
 
 
 class SecuredPenstock(Penstock):
-    def __init__(self, program, conditions, certificates):
-        super().__init__("penstock", program, conditions)
+    def __init__(self, name, program, conditions, certificates):
+        super().__init__(name, program, conditions, [APPEND_WRITE] if name == "write" else [])
         self.port, *others = kafka.free_ports(1 + len(LISTENERS))
         self.ports = {"PLAINTEXT": self.port, **dict(zip(LISTENERS, others))}
         self.settings += listener_settings(self.ports, certificates)
@@ -79,7 +67,7 @@ class SecuredKafka(Kafka):
 # ---- loads ----
 
 def run(conditions, command, environment=None):
-    done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=300, text=True,
+    done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=90, text=True,
                           errors="replace", env=dict(os.environ, **(environment or {})), preexec_fn=conditions.on_client_cpu, check=False)
     if done.returncode:
         raise Failed(" ".join(command[:4]) + ": " + done.stdout.strip()[-400:])
@@ -103,7 +91,7 @@ def topic_of(listener):
 
 def transfer(conditions, load, broker, kind, listener, count):
     out = run(conditions, [load.rdkafka, "-b", "127.0.0.1:%d" % broker.ports[listener], "-t", topic_of(listener), "-p", "0", "-q",
-                           "-c", str(count), *RECORDS[kind], "-X", "log_level=2", "-X", "broker.address.family=v4",
+                           "-c", str(count), *RECORDS[kind], *RDKAFKA_SETTINGS,
                            "-X", "security.protocol=" + listener, "-X", "ssl.ca.location=" + load.authority])
     found = re.search(r"% (\d+) messages \(\d+ bytes\) consumed" if kind == "consume" else r"(\d+) delivered \(offset -?\d+, 0 failed\)", out)
     if not found or int(found[1]) < count:
@@ -155,104 +143,101 @@ def connect(broker, listener, count, context):
 
 # ---- measuring ----
 
-def cost(conditions, load, broker, workload, options):
-    """CPU-seconds a GB, or milliseconds a connection"""
-    name, kind, listener, _ = workload
-    if kind == "produce":
-        run(conditions, [load.tool, "topics", "create", topic_of(listener), "-b", broker.address(), "-p", "1", "-r", "1", "-q"])
-        level_ground()
-    elif kind == "consume":
+def transfer_load(conditions, load, broker, name, count):
+    """CPU-seconds a GB, to produce and then to consume."""
+    listener, rows = TRANSFERS[name][0], {}
+    create(broker, topic_of(listener), 1)
+    for kind in RECORDS:
+        level_ground(count * RECORD_BYTES)
         broker.cache(topic_of(listener))
+        meter = Meter(broker)
+        transfer(conditions, load, broker, kind, listener, count)
+        rows["%s, %s" % (kind, name)] = meter.stop(1e9 / (count * RECORD_BYTES))
+    return rows
+
+
+def connect_load(load, broker, name, count):
+    """Milliseconds a connection; nothing is written."""
+    context = ssl.create_default_context(cafile=load.authority)
+    context.set_ecdh_curve(CURVES.get(name, USUAL_CURVE))
     clock = Clock(broker.process.pid)
-    if kind == "connect":
-        context = ssl.create_default_context(cafile=load.authority)
-        context.set_ecdh_curve(CURVES.get(name, USUAL_CURVE))
-        cipher = connect(broker, listener, options.connections, context)
-        if cipher:
-            load.ciphers[broker.name] = cipher
-        return clock.seconds() * 1000 / options.connections
-    transfer(conditions, load, broker, kind, listener, options.records)
-    return clock.seconds() * 1e9 / (options.records * RECORD_BYTES)
+    cipher = connect(broker, CONNECTS[name], count, context)
+    if cipher:
+        load.ciphers[broker.name] = cipher
+    return {name: {"process": clock.seconds() * 1000 / count}}
 
 
-def spread(values):
-    return "%s (%s–%s)" % (number(statistics.median(values)), number(min(values)), number(max(values)))
+def delete_topics(brokers):
+    for broker in brokers:
+        delete(broker, [topic_of(listener) for listener, _ in TRANSFERS.values()])
+    for broker in brokers:
+        broker.wait_for_deletions()
 
 
-def verdict(shares, target):
-    """Only what all passes agree about is certain."""
-    if target is None:
-        return ""
-    return "%s (%s)" % ("yes" if max(shares) <= target else "no" if min(shares) > target else "unclear", target)
-
-
-def rows(workloads, results):
-    yield ["workload", "unit", "penstock", "kafka", "of Kafka's", "target reached"]
-    for name, kind, _, target in workloads:
-        ours, theirs = (results.get((name, broker), []) for broker in ("penstock", "kafka"))
-        cells = [name, "ms a connection" if kind == "connect" else "CPU-s/GB", spread(ours)]
-        if theirs:
-            shares = [our / their for our, their in zip(ours, theirs)]  # of one pass, where both met the same neighbours
-            cells += [spread(theirs), spread(shares), verdict(shares, target)]
-        yield cells + [""] * (6 - len(cells))
+def rows(series, names, measured):
+    yield ["workload", "unit", *names, "auto / kafka", "target", "auto / write", "target"]
+    for name in measured:
+        for row in ["%s, %s" % (kind, name) for kind in RECORDS] if name in TRANSFERS else []:
+            yield [row, "CPU-s/GB", *(series.cost(row, who) for who in names), *series.judged(row, "kafka", "total", TRANSFERS[name][1]),
+                   *series.judged(row, "write", "total", MODES_TOLERANCE)]
+        if name in CONNECTS:
+            yield [name, "ms a connection", *(series.cost(name, who) for who in names), *series.judged(name, "kafka", "process", None), "", ""]
 
 
 def measure(options, conditions, brokers):
-    """The text to be shown.  Whoever is in `brokers` is stopped by the caller."""
-    workloads = [workload for workload in WORKLOADS if re.search(options.only, workload[0])]
-    certificates = os.path.join(conditions.folder, "certificates")
+    """Prints the table, and returns how many loads failed.  The caller stops the brokers."""
+    series, certificates = Series(options.quick, options.passes, options.minutes), os.path.join(conditions.folder, "certificates")
     load = Load(conditions, os.path.join(options.build, "penstock"), certificates)
-    brokers.append(SecuredPenstock(os.path.join(options.build, "penstockd"), conditions, certificates))
+    brokers += [SecuredPenstock(name, os.path.join(options.build, "penstockd"), conditions, certificates) for name in ("auto", "write")]
     if not options.no_kafka:
         brokers.append(SecuredKafka(conditions, certificates))
     for broker in brokers:
         broker.start()
         run(conditions, [load.tool, "users", "add", USER, "-m", MECHANISM, "-q", "-b", broker.address()], {"PENSTOCK_PASSWORD": PASSWORD})
     conditions.on_client_cpu()
-    results, loads = {}, []
-    for turn in range(0 if options.quick else -WARM_UP_PASSES, options.passes):
-        running = brokers if turn >= 0 else brokers[1:]
-        for workload in workloads:
-            for broker in running:
-                value = cost(conditions, load, broker, workload, options)
-                print("# pass %d, %s, %s: %s" % (turn + 1, workload[0], broker.name, number(value)), file=sys.stderr, flush=True)
-                if turn >= 0:
-                    results.setdefault((workload[0], broker.name), []).append(value)
-                    loads.append(os.getloadavg()[0])
-        topics = [topic_of(listener) for _, kind, listener, _ in workloads if kind == "produce"]
-        for broker in running if topics else []:
-            run(conditions, [load.tool, "topics", "delete", *topics, "-b", broker.address(), "-q"])
-        time.sleep(2)  # Kafka deletes topics behind one's back
-    return "%s\n\n%s; while measuring %.1f to %.1f; %d passes of %s records and %d connections. %s" % (
-        table(list(rows(workloads, results))), conditions.describe(), min(loads), max(loads), options.passes, "{:,}".format(options.records),
-        options.connections, "; ".join("%s: %s" % pair for pair in load.ciphers.items()))
+    measured = [name for name in [*TRANSFERS, *CONNECTS] if re.search(options.only, name)]
+
+    def load_of(broker, name):
+        if name in TRANSFERS:
+            return functools.partial(transfer_load, conditions, load, broker, name, options.records)
+        return functools.partial(connect_load, load, broker, name, options.connections)
+
+    if not options.no_kafka:
+        series.warm_up({name: load_of(brokers[-1], name) for name in measured}, lambda: delete_topics(brokers[-1:]))
+    text = ""
+    for _ in series.turns():
+        for name in measured:
+            for broker in series.in_order(brokers):
+                if name in TRANSFERS or broker.name != "write":
+                    series.measure(broker.name, name, load_of(broker, name))
+        series.attempt("deleting topics", delete_topics, brokers)
+        text = "%s\n\n%s A pass has %s records and %d connections. %s." % (
+            table(list(rows(series, [broker.name for broker in brokers], measured))), series.describe(conditions),
+            format(options.records, ","), options.connections, "; ".join("%s: %s" % pair for pair in sorted(load.ciphers.items())))
+        if options.record:
+            record(os.path.join(HERE, "README.md"), "secured figures", text, "tests/bench/secured.py")
+    print(text)
+    return series.failures
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--build", default=os.path.join(ROOT, "build/release"))
-    parser.add_argument("--quick", action="store_true")
-    parser.add_argument("--record", action="store_true")
-    parser.add_argument("--no-kafka", action="store_true")
+    add_arguments(parser, ROOT, passes=5)
     parser.add_argument("--only", default="", metavar="REGEX")
-    parser.add_argument("--passes", type=int, default=5)
-    parser.add_argument("--records", type=int, default=400000, help="of 1 KB, in one pass")
-    parser.add_argument("--connections", type=int, default=500, help="in one pass")
+    parser.add_argument("--records", type=int, default=200000, help="of 1 KB, in one pass")
+    parser.add_argument("--connections", type=int, default=200, help="in one pass")
     options = parser.parse_args()
     if options.quick:
-        options.passes, options.records, options.connections = 1, 50000, 100
-    with Conditions() as conditions:
+        options.records, options.connections = 5000, 10
+    with Conditions(tune=not options.quick) as conditions:
         brokers = []
         try:
-            text = measure(options, conditions, brokers)
+            return 1 if measure(options, conditions, brokers) else 0
         except (Unavailable, Failed) as why:
-            sys.exit(str(why))
+            return str(why)
         finally:
             for broker in brokers:
-                broker.stop()
-    print(text + ("\nA quick run: nothing was warm, the figures say nothing." if options.quick else ""))
-    if options.record:
-        record(os.path.join(HERE, "README.md"), "secured figures", text, "tests/bench/secured.py")
+                broker.kill()
 
 
-main()
+sys.exit(main())

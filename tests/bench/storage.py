@@ -13,6 +13,7 @@ sys.path[:0] = [os.path.join(ROOT, "tests", folder) for folder in ("integration"
 import install, penstock
 from brokers import Clock
 from kafka import Kafka
+from method import Series
 from penstock import Broker, batch, wait_for
 
 
@@ -180,6 +181,7 @@ def flush_each(server, name, producers, seconds):
         print("flushes   %-8s %3d producers: %6.0f acknowledged a second, half within %.1f ms, 99 %% within %.1f ms, "
               "%.0f µs of processor time each" % (name, producers, len(waits) / took, waits[len(waits) // 2] * 1e3,
                                                   waits[len(waits) * 99 // 100] * 1e3, cpu * 1e6 / len(waits)))
+    return {"flushes": {"us": cpu * 1e6 / len(waits)}}
 
 
 def flushes(scale):
@@ -193,7 +195,11 @@ def flushes(scale):
         assert client.create_topic("f", 1, [("flush.messages", "1")])[0] == 0
         wait_for(lambda: client.produce("f", batch([b"x"]))[0] == 0, "a leader", 60)
         client.close()
-        flush_each(server, None, 64, 10 * scale)  # not counted: it warms up
+        flush_each(server, None, 64, 10 * scale)  # not counted
+    if servers["kafka"] is not None:
+        series = Series()
+        series.warm_up({"flushes": lambda: flush_each(servers["kafka"], None, 64, 10 * scale)})
+        print("flushes  ", *series.notes)
     for producers in (1, 8, 64):
         for name, server in servers.items():
             if server is not None:

@@ -1,10 +1,31 @@
 """Figures as text, and where they are kept."""
+import statistics
 
 
 def number(value, digits=3):
     if value is None:
         return ""
     return "%.*g" % (digits, value) if abs(value) < 10 ** digits else "{:,.0f}".format(value)
+
+
+def median(values, digits=3):
+    return number(statistics.median(values), digits) if values else ""
+
+
+def spread(values, digits=3):
+    """The median, then the lowest and the highest value."""
+    if len(values) < 2:
+        return median(values, digits)
+    return "%s (%s–%s)" % (median(values, digits), number(min(values), digits), number(max(values), digits))
+
+
+def verdict(ratios, target, at_least=False):
+    """Judges the median of the passes, and says when they disagree."""
+    if target is None or not ratios:
+        return ""
+    reached = [ratio >= target if at_least else ratio <= target for ratio in (statistics.median(ratios), *ratios)]
+    doubt = "" if len(set(reached)) == 1 else ", %d of %d passes reach it" % (sum(reached[1:]), len(ratios))
+    return "%s: %s%s" % (number(target), "reached" if reached[0] else "**missed**", doubt)
 
 
 def table(rows):

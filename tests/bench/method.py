@@ -1,0 +1,152 @@
+"""The method that all comparisons share: what counts as CPU time, when Kafka is warm, and how passes by turns are kept."""
+import glob, os, re, subprocess, sys, time
+
+from brokers import Clock, Closed, Unavailable, install
+from tables import median, number, spread, verdict
+
+APPEND_WRITE = "penstock.log.append.mode=write"
+AGREEMENT = 1.1
+WARM_UP_PASSES_MAX = 8
+WARM_UP_SHARE = 0.3
+MODES_TOLERANCE = 1.05
+# Unbound workers write pages back and convert extents; the high-priority ones complete block requests.
+WRITEBACK_THREADS = re.compile(r"kworker/u|kworker/\d+:\d+H|jbd2/|xfsaild/")
+
+
+class Failed(Exception):
+    """A client did not do what was asked."""
+
+
+LOAD_ERRORS = (Failed, Unavailable, Closed, OSError, AssertionError, ValueError, LookupError, subprocess.SubprocessError, install.Failure)
+
+
+def writeback_seconds():
+    """CPU time by process id.  Empty in a container, which cannot see the kernel's threads."""
+    found = {}
+    for folder in glob.glob("/proc/[0-9]*"):
+        try:
+            with open(folder + "/comm", errors="replace") as name, open(folder + "/schedstat") as times:
+                if WRITEBACK_THREADS.match(name.read()):
+                    found[folder] = int(times.read().split()[0]) / 1e9
+        except OSError:
+            continue  # it has ended
+    return found
+
+
+class Meter:
+    """The CPU time of some brokers, and of the kernel's writeback on their behalf.  Start it after a sync."""
+
+    def __init__(self, *brokers):
+        self.before = writeback_seconds()
+        self.clocks = [Clock(broker.process.pid) for broker in brokers]
+
+    def stop(self, scale):
+        """Syncs what the load has left dirty.  Returns seconds times `scale`."""
+        began = time.thread_time()
+        os.sync()
+        writeback = time.thread_time() - began
+        process = sum(clock.seconds() for clock in self.clocks)
+        writeback += sum(max(seconds - self.before.get(pid, 0), 0) for pid, seconds in writeback_seconds().items())
+        return {"process": process * scale, "writeback": writeback * scale, "total": (process + writeback) * scale}
+
+
+def add_arguments(parser, root, passes):
+    parser.add_argument("--build", default=os.path.join(root, "build/release"), help="an optimised build")
+    parser.add_argument("--quick", action="store_true", help="a smoke test: tiny loads, one pass, no setting of the machine changed")
+    parser.add_argument("--record", action="store_true", help="rewrite the tables in the READMEs, after every pass")
+    parser.add_argument("--no-kafka", action="store_true")
+    parser.add_argument("--passes", type=int, default=passes, help="at most so many (default %(default)s)")
+    parser.add_argument("--minutes", type=float, default=float("inf"), help="start no pass that would end later than this")
+
+
+class Series:
+    """The passes of one run.  A load is a function that returns {row: {figure: value}}; one that fails costs only its own rows."""
+
+    def __init__(self, quick=False, passes=1, minutes=float("inf")):
+        self.quick, self.passes_max = quick, 1 if quick else passes
+        self.began, self.seconds = time.monotonic(), minutes * 60
+        self.results, self.notes, self.failures, self.passes = {}, [], 0, 0
+
+    def attempt(self, what, action, *arguments):
+        """None after a failure, which the notes then tell."""
+        try:
+            return action(*arguments)
+        except LOAD_ERRORS as why:
+            self.failures += 1
+            self.notes.append("Failed: %s: %s." % (what, " ".join(str(why).split())[-200:] or type(why).__name__))
+            self.say(self.notes[-1])
+            return None
+
+    def say(self, text):
+        print("# %3d s: %s" % (time.monotonic() - self.began, text), file=sys.stderr, flush=True)
+
+    def run(self, label, who, name, load):
+        rows = self.attempt("%s, %s" % (who, name), load) or {}
+        for row, figures in rows.items():
+            self.say("%s, %s, %s: %s" % (label, row, who, ", ".join("%s %s" % (key, number(value)) for key, value in figures.items())))
+        return rows
+
+    def warm_up(self, loads, after_pass=lambda: None):
+        """Repeats each of Kafka's loads ({name: function}) until two passes in a row agree in the first figure of all its rows.
+        After two passes it stops when it has used its share of the run's time."""
+        last, cold, passes = {}, dict(loads), 0
+        end = time.monotonic() + WARM_UP_SHARE * self.seconds
+        while cold and (passes < 2 or (not self.quick and passes < WARM_UP_PASSES_MAX and time.monotonic() < end)):
+            passes += 1
+            for name, load in list(cold.items()):
+                if passes > 2 and time.monotonic() > end:
+                    break
+                costs = {row: next(iter(figures.values())) for row, figures in self.run("warm-up %d" % passes, "kafka", name, load).items()}
+                if costs and all(row in last and max(cost, last[row]) <= AGREEMENT * min(cost, last[row]) for row, cost in costs.items()):
+                    del cold[name]
+                last.update(costs)
+            self.attempt("cleaning up", after_pass)
+        if cold:
+            self.notes.append("In up to %d warm-up passes Kafka never agreed with its previous pass within 10 %% for: %s." % (passes, "; ".join(cold)))
+        elif loads:
+            self.notes.append("Kafka agreed with its previous pass within 10 %% in every load after at most %d warm-up passes." % passes)
+
+    def turns(self):
+        """Counts the passes for which there is time."""
+        taken = 0
+        while self.passes < self.passes_max and (self.passes == 0 or time.monotonic() + taken < self.began + self.seconds):
+            began = time.monotonic()
+            self.passes += 1
+            yield self.passes
+            taken = time.monotonic() - began
+
+    def in_order(self, brokers):
+        """No broker always comes first."""
+        first = self.passes % len(brokers)
+        return brokers[first:] + brokers[:first]
+
+    def measure(self, who, name, load):
+        for row, figures in self.run("pass %d" % self.passes, who, name, load).items():
+            self.results.setdefault((row, who), {})[self.passes] = figures
+
+    def values(self, row, who, key):
+        return [figures[key] for figures in self.results.get((row, who), {}).values() if key in figures]
+
+    def ratios(self, row, who, other, key):
+        """Within each pass, where both met the same conditions."""
+        ours, theirs = (self.results.get((row, name), {}) for name in (who, other))
+        return [ours[n][key] / theirs[n][key] for n in ours if key in ours[n] and theirs.get(n, {}).get(key)]
+
+    def cost(self, row, who):
+        """A cell: process + writeback."""
+        parts = [median(self.values(row, who, "process")), median(self.values(row, who, "writeback"), 2)]
+        return " + ".join(part for part in parts if part)
+
+    def judged(self, row, other, key, target, at_least=False):
+        """Two cells: auto's ratio to the other, and the verdict."""
+        ratios = self.ratios(row, "auto", other, key)
+        return [spread(ratios, 3 if other == "write" else 2), verdict(ratios, target, at_least)]
+
+    def describe(self, conditions):
+        notes = list(dict.fromkeys(self.notes))
+        if not writeback_seconds():
+            notes.append("The kernel's threads were not visible, so writeback is incomplete.")
+        if self.quick:
+            notes.append("This was a smoke test: the figures say nothing.")
+        return " ".join(["%s; %d pass%s by turns in %d s." % (conditions.describe(), self.passes, "es" * (self.passes != 1),
+                                                             time.monotonic() - self.began), *notes])
