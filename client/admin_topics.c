@@ -68,7 +68,7 @@ static struct call metadata_call(struct metadata_request *request, int64_t deadl
 }
 
 /* partitions: as for await_brokers.  Any other error than an unknown topic is no reason to wait. */
-static bool is_behind(const struct metadata_response *response, int32_t partitions)
+static bool lacks_change(const struct metadata_response *response, int32_t partitions)
 {
     const struct metadata_response_topic *topic = response->topics;
 
@@ -85,7 +85,7 @@ static void await_broker(struct pst_client *client, const struct call *call, int
 
     while (client_now_us(client) < call->deadline_us &&
            call_send(client, call, &reply, NULL) == PST_ERR_NONE) {
-        bool waits = is_behind(reply.message, partitions);
+        bool waits = lacks_change(reply.message, partitions);
 
         reply_free(&reply);
         if (!waits)
@@ -120,7 +120,7 @@ static void await_brokers(struct pst_client *client, const char *name, int32_t p
     call.target = CALL_BROKER;
     for (int32_t i = 0; i < cluster->brokers_count; i++) {
         call.broker = cluster->brokers[i].node_id;
-        if (call.broker != reply.broker || is_behind(cluster, partitions))
+        if (call.broker != reply.broker || lacks_change(cluster, partitions))
             await_broker(client, &call, partitions);
     }
     reply_free(&reply);

@@ -126,7 +126,7 @@ static enum txn_marking marking_of(enum append_outcome outcome)
     }
 }
 
-static const char *reason_of(enum txn_marking marking)
+static const char *why_not_written(enum txn_marking marking)
 {
     if (marking == TXN_MARK_FENCED)
         return "a later coordinator has written to the partition, and has to end this transaction";
@@ -152,7 +152,7 @@ static enum txn_marking mark_here(struct txn_outside *outside, const struct shar
 
     if (outcome != APPEND_OK)
         LOG_WARN("txn.marker", "id=%.*s topic=%s partition=%d reason=\"%s\"", STR_FORMAT(txn_id),
-                 partition->topic, partition->index, reason_of(marking_of(outcome)));
+                 partition->topic, partition->index, why_not_written(marking_of(outcome)));
     if (outcome != APPEND_OK || !partition_promise_is_open(&promise))
         return marking_of(outcome);
     errand = errand_new(outside, shard, txn_id, partition_topic(partition), partition->index, marker);
