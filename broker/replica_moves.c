@@ -317,6 +317,8 @@ int16_t replica_moves_begin(struct replica_moves *moves, struct str topic, int32
 
 void replica_moves_forget(struct replica_moves *moves, const struct partition *partition)
 {
+    if (moves == NULL)
+        return;
     LIST_FOR_EACH (link, &moves->list) {
         struct move *move = CONTAINER_OF(link, struct move, link);
 

@@ -42,7 +42,7 @@ void replica_moves_free(struct replica_moves *moves);
 /* Begins a move; one that is under way to another directory is given up.  An error code of Kafka. */
 int16_t replica_moves_begin(struct replica_moves *moves, struct str topic, int32_t partition,
                             struct str path);
-/* The partition is deleted: to be called before its log is. */
+/* The partition is deleted: to be called before its log is.  `moves` is NULL early in the start. */
 void replica_moves_forget(struct replica_moves *moves, const struct partition *partition);
 
 struct replica_move_state {
