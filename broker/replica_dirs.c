@@ -10,9 +10,9 @@
 
 #include <strings.h>
 
-#define DIRECTORIES_SINCE 17        /* metadata.version 3.7-IV2 */
-#define FULL_BELOW_BYTES  (2 << 20) /* a batch may not fit, whatever the reserve is */
-#define COPIES_AT_ONCE    64u
+#define DIRECTORIES_SINCE   17       /* metadata.version 3.7-IV2 */
+#define FULL_AFTER_ERROR_US 10000000 /* a directory counts as full so long after a write found no space */
+#define COPIES_AT_ONCE      64u
 
 struct dirs_pass {
     struct replica_dirs *dirs;
@@ -27,15 +27,15 @@ struct dirs_pass {
 
 static void find_full_dirs(struct dirs_pass *pass)
 {
-    const struct log_manager *logs = pass->dirs->env->logs;
+    struct replica_dirs *dirs = pass->dirs;
+    int64_t now_us = clock_monotonic_us(dirs->env->clock);
 
-    for (unsigned i = 0; i < log_manager_dir_count(logs); i++) {
-        const struct log_dir *dir = log_manager_dir(logs, i);
-        int64_t total_bytes, free_bytes;
+    for (unsigned i = 0; i < log_manager_dir_count(dirs->env->logs); i++) {
+        struct log_dir *dir = log_manager_dir(dirs->env->logs, i);
 
-        if (!log_dir_is_offline(dir) &&
-            (log_dir_is_full(dir) ||
-             (log_dir_space(dir, &total_bytes, &free_bytes) == PST_OK && free_bytes < FULL_BELOW_BYTES)))
+        if (log_dir_take_no_space(dir))
+            dirs->full_until_us[i] = now_us + FULL_AFTER_ERROR_US;
+        if (log_dir_is_full(dir) || now_us < dirs->full_until_us[i])
             pass->full[pass->full_count++] = dir;
     }
 }

@@ -26,6 +26,7 @@ struct replica_dirs {
     struct metadata_intent intent;
     struct metadata_directory_assignment batch[REPLICA_DIRS_BATCH];
     unsigned count;
+    int64_t full_until_us[DIRECTORIES_MAX]; /* by index of the log directory; monotonic */
     /* Replaces a log with an empty one.  Called after a pass, when another replica leads. */
     void (*copy_again)(struct replica_dirs *dirs, const struct uuid *topic_id, int32_t partition);
     void (*settled)(void *arg, const char *error); /* as in replica_dirs_settle; NULL: no caller waits */

@@ -111,6 +111,7 @@ enum pst_status log_note_epoch(struct log *log, int32_t epoch, int64_t offset)
 static void fail_write(struct log *log, struct log_append *append, enum pst_status status)
 {
     if (status == PST_NOSPACE) {
+        log_dir_note_no_space(log->dir);
         append_refuse(append, APPEND_NO_SPACE, "no space left on the device");
         return;
     }

@@ -31,6 +31,7 @@ struct log_dir {
     _Atomic bool offline;
     char *_Atomic reason; /* NULL: online, or not known */
     _Atomic bool full;    /* writer: log_dir_watch_space */
+    _Atomic bool ran_out; /* of space, since log_dir_take_no_space */
     _Atomic bool cordoned;
     _Atomic uint64_t deleted_bytes[LOG_DELETION_COUNT];
     _Atomic uint64_t cold_bytes;
@@ -338,6 +339,17 @@ void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned pe
         LOG_INFO("log.dir.space", "dir=%s free_bytes=%" PRId64, dir->path, free_bytes);
         dir->full = false;
     }
+}
+
+void log_dir_note_no_space(struct log_dir *dir)
+{
+    if (dir != NULL)
+        atomic_store(&dir->ran_out, true);
+}
+
+bool log_dir_take_no_space(struct log_dir *dir)
+{
+    return atomic_exchange(&dir->ran_out, false);
 }
 
 bool log_dir_is_full(const struct log_dir *dir)

@@ -60,6 +60,10 @@ bool log_dir_has_large_folios(const struct log_dir *dir);
  * is logged.  One caller at a time; blocks: worker. */
 void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned percent_max);
 bool log_dir_is_full(const struct log_dir *dir);
+/* A write has failed for lack of space, which a quota or a lack of inodes causes with bytes still free.  Any
+ * thread; NULL is fine. */
+void log_dir_note_no_space(struct log_dir *dir);
+bool log_dir_take_no_space(struct log_dir *dir); /* whether that happened since the last call */
 
 /* Somebody wants no more partitions in it (cordoned.log.dirs); those there are served as ever.  Any thread.
  */
