@@ -1,0 +1,78 @@
+#!/usr/bin/env python3
+"""Who may fence a broker, and what a broker does when the controllers have lost their metadata."""
+import glob
+import os
+import shutil
+import subprocess
+
+from nodes import Cluster, eventually
+from penstock import TMP, Broker, batch, run
+from routes import Routes
+
+PREDECESSOR = " cluster.predecessor "
+
+
+def unfenced() -> list[int]:
+    return sorted(node["nodeId"] for node in routes.ask(2, "Metadata", 9, {"topics": []})["brokers"])
+
+
+def second_process_gives_up(directory: str) -> None:
+    """Broker 1 runs meanwhile, and must not notice."""
+    command = [*one.command(), "--set", "log.dirs=" + directory, "--set", "initial.broker.registration.timeout.ms=3000"]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=60)
+    assert done.returncode != 0 and "another broker with this node.id" in done.stderr, done.stderr
+    assert PREDECESSOR not in done.stderr and unfenced() == [1, 2]
+
+
+def a_copy_does_not_fence_the_original() -> None:
+    second_process_gives_up(shutil.copytree(one.dir, os.path.join(TMP, "copy")))
+
+
+def a_restart_after_a_crash_fences_the_predecessor() -> None:
+    one.kill()
+    one.start()
+    assert one.text().count(PREDECESSOR) == 1
+    epochs = [line.split("epoch=")[1] for line in one.text().splitlines() if " cluster.registered " in line]
+    assert len(set(epochs)) == 2, epochs
+    one.stop()
+    one.start()
+    assert one.text().count(PREDECESSOR) == 1
+
+
+def a_replaced_lock_file_proves_nothing() -> None:
+    os.remove(os.path.join(one.dir, ".lock"))
+    second_process_gives_up(one.dir)
+
+
+def records_survive_controllers_that_lost_their_metadata() -> None:
+    """The way back is that of penstockd(8)."""
+    routes.create_topic("orders", 1, 2)
+    eventually(lambda: routes.to(routes.leader("orders", 0)).produce("orders", batch([b"before"]))[0] == 0)
+    one.stop()
+    eventually(lambda: routes.to(2).produce("orders", batch([b"later epoch"]))[0] == 0)
+    two.stop()
+    cluster.controllers[0].kill()
+    shutil.rmtree(os.path.join(cluster.controllers[0].folder, "data"))
+    cluster.start()
+    two.start().stop()
+    assert "partition orders-0 was renamed to orders-0." in two.text() and " partition.strays " in two.text()
+
+    alone = Broker("alone", ["penstock.http.listener="]).start()
+    assert alone.client().create_topic("orders")[0] == 0
+    alone.stop()
+    (stray,), folder = glob.glob(os.path.join(two.dir, "orders-0.*-stray")), os.path.join(alone.dir, "orders-0")
+    shutil.rmtree(folder)
+    shutil.copytree(stray, folder, ignore=shutil.ignore_patterns("partition.metadata"))
+    try:
+        client = alone.start().client()
+        assert client.produce("orders", batch([b"after"]))[0] == 0
+        assert client.read_all("orders") == [b"before", b"later epoch", b"after"]
+    finally:
+        alone.stop()
+
+
+with Cluster() as cluster:
+    one, two = cluster.add(1).start(), cluster.add(2).start()
+    routes = Routes(cluster)
+    run(a_copy_does_not_fence_the_original, a_restart_after_a_crash_fences_the_predecessor, a_replaced_lock_file_proves_nothing,
+        records_survive_controllers_that_lost_their_metadata)
