@@ -1,5 +1,6 @@
 #include "broker/security/acl_index.h"
 
+#include "broker/security/subnet.h"
 #include "common/buf.h"
 #include "common/bug.h"
 
@@ -123,6 +124,58 @@ static enum pst_status own_grantee(struct acl_index *index, struct str key, stru
     return status;
 }
 
+/* ---- subnets ---- */
+
+struct acl_subnet {
+    _Atomic unsigned references;
+    uint32_t entry_count;
+    struct subnet range;
+    struct str host; /* as the entries spell it */
+};
+
+static void acl_subnet_ref(void *value)
+{
+    atomic_fetch_add_explicit(&((struct acl_subnet *)value)->references, 1, memory_order_relaxed);
+}
+
+static void acl_subnet_unref(void *value)
+{
+    if (atomic_fetch_sub_explicit(&((struct acl_subnet *)value)->references, 1, memory_order_acq_rel) == 1)
+        free(value);
+}
+
+static struct str acl_subnet_host(const void *value)
+{
+    return ((const struct acl_subnet *)value)->host;
+}
+
+static const struct shared_map_kind subnet_kind = {acl_subnet_host, acl_subnet_ref, acl_subnet_unref};
+
+/* Counts one entry more (`by` 1) or less (-1) with this host, if the host is a subnet. */
+static enum pst_status count_subnet(struct acl_index *index, struct str host, int by)
+{
+    const struct acl_subnet *old;
+    struct acl_subnet *subnet;
+    struct subnet range;
+    enum pst_status status;
+
+    if (!subnet_parse(host, &range))
+        return PST_OK;
+    old = shared_map_find(&index->subnets, host);
+    subnet = malloc(sizeof *subnet + host.length);
+    if (subnet == NULL)
+        return PST_NOMEM;
+    atomic_init(&subnet->references, 1);
+    subnet->entry_count = (old == NULL ? 0 : old->entry_count) + (uint32_t)by;
+    subnet->range = range;
+    memcpy(subnet + 1, host.at, host.length);
+    subnet->host = str_of_bytes(subnet + 1, host.length);
+    status = subnet->entry_count == 0 ? shared_map_remove(&index->subnets, host)
+                                      : shared_map_put(&index->subnets, subnet);
+    acl_subnet_unref(subnet);
+    return status;
+}
+
 /* ---- life ---- */
 
 void acl_index_init(struct acl_index *index, bool counts_all)
@@ -132,17 +185,20 @@ void acl_index_init(struct acl_index *index, bool counts_all)
     *index = (struct acl_index){.counts_all = counts_all};
     index->number = atomic_fetch_add_explicit(&numbers, 1, memory_order_relaxed) + 1;
     shared_map_init(&index->grantees, &grantee_kind);
+    shared_map_init(&index->subnets, &subnet_kind);
 }
 
 void acl_index_copy(struct acl_index *to, const struct acl_index *from)
 {
     acl_index_init(to, from->counts_all);
     shared_map_copy(&to->grantees, &from->grantees);
+    shared_map_copy(&to->subnets, &from->subnets);
 }
 
 void acl_index_drop(struct acl_index *index)
 {
     shared_map_drop(&index->grantees);
+    shared_map_drop(&index->subnets);
 }
 
 /* ---- changing ---- */
@@ -253,6 +309,8 @@ static enum pst_status change_index(struct acl_index *index, const struct acl *a
         status = by > 0 ? PST_EXISTS : PST_NOT_FOUND;
     else
         status = change_grantee(index, buf_view(&key), acl->host, acl, by);
+    if (status == PST_OK)
+        status = count_subnet(index, acl->host, by);
     if (status == PST_OK && index->counts_all) {
         begin_key(&key, acl->resource, str_null());
         status = change_grantee(index, buf_view(&key), str_null(), acl, by);
@@ -279,28 +337,59 @@ static const struct acl_grantee *grantee_find(const struct acl_index *index, con
     return shared_map_find(&index->grantees, buf_view(key));
 }
 
-unsigned acl_index_find(const struct acl_index *index, const struct principal *principal, int resource,
-                        const struct acl_grantee *ret[ACL_APPLYING_MAX])
-{
-    const struct str hosts[] = {principal->host, STR_LITERAL(ACL_EVERYWHERE)};
-    unsigned count = 0;
+struct grantee_search {
+    const struct acl_index *index;
+    const struct principal *principal;
+    int resource;
+    struct subnet address; /* of the principal */
     struct buf key;
+    const struct acl_grantee **found;
+    unsigned count;
+};
 
-    buf_init(&key, KEY_BYTES_MAX);
-    for (unsigned i = 0; i < 2; i++) {
-        begin_key(&key, resource, hosts[i]);
-        buf_append_text(&key, ACL_ANYBODY);
-        ret[count] = grantee_find(index, &key);
-        count += ret[count] != NULL;
-        begin_key(&key, resource, hosts[i]);
-        buf_append_str(&key, principal->type);
-        buf_append_text(&key, ":");
-        buf_append_str(&key, principal->name);
-        ret[count] = grantee_find(index, &key);
-        count += ret[count] != NULL;
-    }
-    buf_free(&key);
-    return count;
+static void add_found_grantee(struct grantee_search *search)
+{
+    search->found[search->count] = grantee_find(search->index, &search->key);
+    search->count += search->found[search->count] != NULL;
+}
+
+static void search_host(struct grantee_search *search, struct str host)
+{
+    begin_key(&search->key, search->resource, host);
+    buf_append_text(&search->key, ACL_ANYBODY);
+    add_found_grantee(search);
+    begin_key(&search->key, search->resource, host);
+    buf_append_str(&search->key, search->principal->type);
+    buf_append_text(&search->key, ":");
+    buf_append_str(&search->key, search->principal->name);
+    add_found_grantee(search);
+}
+
+static bool search_subnet(void *arg, void *value)
+{
+    struct grantee_search *search = arg;
+    const struct acl_subnet *subnet = value;
+
+    if (subnet_contains(&subnet->range, &search->address))
+        search_host(search, subnet->host);
+    return true;
+}
+
+const struct acl_grantee **acl_index_find(const struct acl_index *index, const struct principal *principal,
+                                          int resource, unsigned *ret_count)
+{
+    struct grantee_search search = {.index = index, .principal = principal, .resource = resource};
+
+    search.found = malloc(2 * (2 + index->subnets.count) * sizeof(const struct acl_grantee *));
+    BUG_ON(search.found == NULL); /* as for the key */
+    buf_init(&search.key, KEY_BYTES_MAX);
+    search_host(&search, principal->host);
+    search_host(&search, STR_LITERAL(ACL_EVERYWHERE));
+    if (index->subnets.count > 0 && subnet_of_address(principal->host, &search.address))
+        shared_map_each(&index->subnets, search_subnet, &search);
+    buf_free(&search.key);
+    *ret_count = search.count;
+    return search.found;
 }
 
 const struct acl_grant *acl_next_covering(const struct acl_grantee *grantee, struct str name,

@@ -44,7 +44,8 @@ struct acl_grantee {
 struct acl_index {
     uint64_t number;
     struct shared_map grantees;
-    bool counts_all; /* acl_index_covers has an answer */
+    struct shared_map subnets; /* the hosts of entries that are in CIDR notation */
+    bool counts_all;           /* acl_index_covers has an answer */
 };
 
 void acl_index_init(struct acl_index *index, bool counts_all);
@@ -55,12 +56,10 @@ void acl_index_drop(struct acl_index *index);
 MUST_CHECK enum pst_status acl_index_add(struct acl_index *index, const struct acl *acl);
 MUST_CHECK enum pst_status acl_index_remove(struct acl_index *index, const struct acl *acl);
 
-#define ACL_APPLYING_MAX 4
-
-/* Whose entries apply to the principal: it at its host and everywhere, and everybody likewise, as far as
- * there are such entries.  Returns how many. */
-unsigned acl_index_find(const struct acl_index *index, const struct principal *principal, int resource,
-                        const struct acl_grantee *ret[ACL_APPLYING_MAX]);
+/* The grantees whose entries apply to the principal: itself and everybody, each at its address, in the
+ * subnets that hold its address, and everywhere.  The caller frees the array. */
+const struct acl_grantee **acl_index_find(const struct acl_index *index, const struct principal *principal,
+                                          int resource, unsigned *ret_count);
 
 /* Whether there is an entry for anybody that covers the name. */
 bool acl_index_covers(const struct acl_index *index, int resource, struct str name);

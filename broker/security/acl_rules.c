@@ -97,20 +97,21 @@ static uint32_t all_denied(uint32_t operations)
 uint32_t acl_rules_allowed(const struct acl_rules *rules, const struct principal *principal,
                            enum acl_resource resource, struct str name)
 {
-    const struct acl_grantee *grantees[ACL_APPLYING_MAX];
+    const struct acl_grantee **grantees;
     const struct acl_grant *grant;
     uint32_t allowed = 0, denied = 0;
     unsigned count;
 
     if (is_super_user(rules, principal))
         return EVERY_OPERATION;
-    count = acl_index_find(&rules->index, principal, resource, grantees);
+    grantees = acl_index_find(&rules->index, principal, resource, &count);
     for (unsigned i = 0; i < count; i++) {
         for (unsigned cursor = 0; (grant = acl_next_covering(grantees[i], name, &cursor)) != NULL;) {
             allowed |= grant->allowed;
             denied |= grant->denied;
         }
     }
+    free(grantees);
     if ((allowed | denied) == 0 && is_open(rules, resource, name))
         return EVERY_OPERATION;
     return all_allowed(allowed) & ~all_denied(denied);
@@ -150,7 +151,7 @@ void acl_rules_explain(const struct acl_rules *rules, const struct principal *pr
                        enum acl_operation operation, enum acl_resource resource, struct str name,
                        struct acl_verdict *ret)
 {
-    const struct acl_grantee *grantees[ACL_APPLYING_MAX];
+    const struct acl_grantee **grantees;
     const struct acl_grant *grant;
     unsigned count;
 
@@ -160,17 +161,19 @@ void acl_rules_explain(const struct acl_rules *rules, const struct principal *pr
     if (ret->allowed)
         return;
     ret->reason = ACL_NO_ENTRY;
-    count = acl_index_find(&rules->index, principal, resource, grantees);
+    grantees = acl_index_find(&rules->index, principal, resource, &count);
     for (unsigned i = 0; i < count; i++) {
         for (unsigned cursor = 0; (grant = acl_next_covering(grantees[i], name, &cursor)) != NULL;) {
             if ((all_denied(grant->denied) & ACL_BIT(operation)) != 0) {
                 blame(grantees[i], grant, ACL_DENY, operation, ret);
+                free(grantees);
                 return;
             }
             if (!ret->allowed && (all_allowed(grant->allowed) & ACL_BIT(operation)) != 0)
                 blame(grantees[i], grant, ACL_ALLOW, operation, ret);
         }
     }
+    free(grantees);
     if (!ret->allowed)
         ret->allowed = is_open(rules, resource, name);
 }
@@ -178,7 +181,7 @@ void acl_rules_explain(const struct acl_rules *rules, const struct principal *pr
 /* ---- about any resource ---- */
 
 struct any_question {
-    const struct acl_grantee *grantees[ACL_APPLYING_MAX];
+    const struct acl_grantee **grantees;
     unsigned count;
     uint32_t wanted; /* the operation itself and ACL_ALL: nothing is implied here */
 };
@@ -218,26 +221,35 @@ static bool gives_nothing(void *arg, void *value)
     return (grant->allowed & question->wanted) == 0 || is_overruled(question, grant);
 }
 
+static bool gives_any(struct any_question *question)
+{
+    bool found = false;
+
+    for (unsigned i = 0; i < question->count; i++) {
+        const struct acl_grant *grant =
+            shared_map_find(&question->grantees[i]->literals, STR_LITERAL(ACL_EVERY_NAME));
+
+        if (grant != NULL && (grant->denied & question->wanted) != 0)
+            return false;
+        found |= grant != NULL && (grant->allowed & question->wanted) != 0;
+    }
+    for (unsigned i = 0; i < question->count && !found; i++)
+        found = !shared_map_each(&question->grantees[i]->literals, gives_nothing, question) ||
+                !shared_map_each(&question->grantees[i]->prefixes, gives_nothing, question);
+    return found;
+}
+
 bool acl_rules_allow_any(const struct acl_rules *rules, const struct principal *principal,
                          enum acl_operation operation, enum acl_resource resource)
 {
     struct any_question question = {.wanted = ACL_BIT(operation) | ACL_BIT(ACL_ALL)};
-    const struct str every_name = STR_LITERAL(ACL_EVERY_NAME);
-    bool found = false;
+    bool found;
 
     /* Kafka asks about a resource of this name first, for the sake of super users and open rules. */
     if ((acl_rules_allowed(rules, principal, resource, STR_LITERAL("hardcode")) & ACL_BIT(operation)) != 0)
         return true;
-    question.count = acl_index_find(&rules->index, principal, resource, question.grantees);
-    for (unsigned i = 0; i < question.count; i++) {
-        const struct acl_grant *grant = shared_map_find(&question.grantees[i]->literals, every_name);
-
-        if (grant != NULL && (grant->denied & question.wanted) != 0)
-            return false;
-        found |= grant != NULL && (grant->allowed & question.wanted) != 0;
-    }
-    for (unsigned i = 0; i < question.count && !found; i++)
-        found = !shared_map_each(&question.grantees[i]->literals, gives_nothing, &question) ||
-                !shared_map_each(&question.grantees[i]->prefixes, gives_nothing, &question);
+    question.grantees = acl_index_find(&rules->index, principal, resource, &question.count);
+    found = gives_any(&question);
+    free(question.grantees);
     return found;
 }

@@ -136,8 +136,8 @@ static int read_host(const struct acls *acls, struct str host, struct acl_words 
     free(copy);
     if (address.ss_family == 0 && !str_equal_text(host, "*"))
         return cli_usage(&acls->cli,
-                         "--host %.*s: expected an address, as 10.0.0.1: names and networks mean "
-                         "nothing here",
+                         "--host %.*s: expected an address, as 10.0.0.1: names mean nothing here, and "
+                         "networks are managed with kafka-acls.sh of Kafka 4.4",
                          STR_FORMAT(host));
     if (address.ss_family == 0)
         snprintf(text, sizeof text, "*");

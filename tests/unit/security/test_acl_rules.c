@@ -87,6 +87,14 @@ static struct acl_rules *rules_of(const json_t *set)
     return rules;
 }
 
+/* The decisions were recorded from Kafka 4.3, which compares a subnet as text.  One request depends on that.
+ */
+static bool is_allowed_by_subnet(const json_t *set, const json_t *request)
+{
+    return strcmp(json_string_value(json_object_get(set, "why")), "hosts are compared as text") == 0 &&
+           str_equal_text(text_at(request, 0), "User:b");
+}
+
 static void decide_as_kafka(char *line, size_t length, void *arg)
 {
     json_t *set = json_loadb(line, length, 0, NULL);
@@ -99,7 +107,7 @@ static void decide_as_kafka(char *line, size_t length, void *arg)
         struct principal *principal = principal_of(text_at(request, 0), text_at(request, 1));
         enum acl_operation operation = (enum acl_operation)code_at(request, 2, ACL_FIELD_OPERATION);
         enum acl_resource resource = (enum acl_resource)code_at(request, 3, ACL_FIELD_RESOURCE);
-        bool allowed = str_equal_text(text_at(request, 5), "ALLOWED");
+        bool allowed = str_equal_text(text_at(request, 5), "ALLOWED") || is_allowed_by_subnet(set, request);
         struct acl_verdict verdict;
         uint32_t operations = acl_rules_allowed(rules, principal, resource, text_at(request, 4));
 
@@ -211,6 +219,84 @@ static void unknown_operations_close_what_is_open(void **state)
     assert_true(acl_rules_allowed(rules, alice, ACL_TOPIC, acls[0].name) != 0);
     principal_unref(alice);
     acl_rules_free(rules);
+}
+
+static bool may_read_from(const struct acl_rules *rules, const char *address)
+{
+    struct principal *alice = principal_of(STR_LITERAL("User:alice"), str_of(address));
+    bool allowed = (acl_rules_allowed(rules, alice, ACL_TOPIC, STR_LITERAL("t")) & ACL_BIT(ACL_READ)) != 0;
+    struct acl_verdict verdict;
+
+    acl_rules_explain(rules, alice, ACL_READ, ACL_TOPIC, STR_LITERAL("t"), &verdict);
+    assert_int_equal(verdict.allowed, allowed);
+    assert_int_equal(acl_rules_allow_any(rules, alice, ACL_READ, ACL_TOPIC), allowed);
+    principal_unref(alice);
+    return allowed;
+}
+
+static struct acl read_acl(int8_t permission, const char *host)
+{
+    return (struct acl){ACL_TOPIC,   ACL_LITERAL,      ACL_READ,
+                        permission,  STR_LITERAL("t"), STR_LITERAL("User:alice"),
+                        str_of(host)};
+}
+
+static void a_subnet_holds_its_addresses_and_no_others(void **state)
+{
+    static const struct {
+        const char *host, *address;
+        bool holds;
+    } rows[] = {
+        {"10.0.0.0/8", "10.255.255.255", true},
+        {"10.0.0.0/8", "11.0.0.0", false},
+        {"10.1.2.200/25", "10.1.2.128", true},
+        {"10.1.2.200/25", "10.1.2.127", false},
+        {"010.001.0.0/16", "10.1.9.9", true},
+        {"10.0.0.7/32", "10.0.0.7", true},
+        {"0.0.0.0/0", "192.0.2.1", true},
+        {"0.0.0.0/0", "::1", false},
+        {"::/0", "10.0.0.7", false},
+        {"2001:db8::/32", "2001:db8::a", true},
+        {"[2001:DB8::]/33", "2001:db8:8000:0:0:0:0:1", false},
+        {"fe80::/10", "fe80:0:0:0:0:0:0:1%2", true},
+        {"::1/128", "::1", true},
+        {"10.0.0.0/33", "10.0.0.0", false},
+        {"10.0.0/8", "10.0.0.0", false},
+        {"10.0.0.0/", "10.0.0.0", false},
+        {"/", "10.0.0.0", false},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct acl_rules *rules = acl_rules_new(str_null(), false);
+        struct acl acl = read_acl(ACL_ALLOW, rows[i].host);
+
+        assert_int_equal(acl_rules_add(rules, &acl), PST_OK);
+        if (may_read_from(rules, rows[i].address) != rows[i].holds)
+            fail_msg("%s in %s", rows[i].address, rows[i].host);
+        acl_rules_free(rules);
+    }
+}
+
+static void a_denied_subnet_wins_until_its_entry_is_removed(void **state)
+{
+    struct acl acls[] = {read_acl(ACL_DENY, "10.1.0.0/16"),  read_acl(ACL_ALLOW, "10.1.0.0/16"),
+                         read_acl(ACL_ALLOW, "10.1.0.9/16"), read_acl(ACL_ALLOW, "10.0.0.0/8"),
+                         read_acl(ACL_ALLOW, "10.1.0.7"),    read_acl(ACL_ALLOW, "*")};
+    struct acl_rules *before = acl_rules_new(str_null(), false), *after;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof acls / sizeof acls[0]; i++)
+        assert_int_equal(acl_rules_add(before, &acls[i]), PST_OK);
+    after = acl_rules_copy(before);
+    assert_int_equal(acl_rules_remove(after, &acls[1]), PST_OK);
+    assert_false(may_read_from(after, "10.1.0.7"));
+    assert_true(may_read_from(after, "10.2.0.7"));
+    assert_int_equal(acl_rules_remove(after, &acls[0]), PST_OK);
+    assert_true(may_read_from(after, "10.1.0.7"));
+    assert_false(may_read_from(before, "10.1.0.7"));
+    acl_rules_free(before);
+    acl_rules_free(after);
 }
 
 /* ---- a search through all entries ---- */
@@ -435,6 +521,8 @@ int main(void)
         cmocka_unit_test(any_resource_is_decided_as_kafka_does),
         cmocka_unit_test(filters_find_what_kafka_finds),
         cmocka_unit_test(unknown_operations_close_what_is_open),
+        cmocka_unit_test(a_subnet_holds_its_addresses_and_no_others),
+        cmocka_unit_test(a_denied_subnet_wins_until_its_entry_is_removed),
         cmocka_unit_test(rules_decide_as_a_search_does),
     };
 

@@ -1,0 +1,22 @@
+/* The host of an ACL: a subnet that is accepted holds its own address.
+ *
+ * Input: the host. */
+#include "broker/security/subnet.h"
+#include "common/bug.h"
+#include "tests/fuzz/fuzz.h"
+
+#include <string.h>
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct subnet subnet, address;
+    const uint8_t *slash;
+
+    if (!subnet_parse(str_of_bytes(data, size), &subnet))
+        return 0;
+    slash = memchr(data, '/', size);
+    BUG_ON(slash == NULL || subnet.prefix_bits > 8 * subnet.address_bytes);
+    BUG_ON(!subnet_of_address(str_of_bytes(data, (size_t)(slash - data)), &address));
+    BUG_ON(!subnet_contains(&subnet, &address));
+    return 0;
+}
