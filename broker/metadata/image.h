@@ -20,10 +20,10 @@ struct metadata_image;
 
 #define METADATA_NO_LEADER       (-1)
 
-/* The highest level of metadata.version we read (Kafka 4.3-IV0) and the one we write to new logs (3.9-IV0).
+/* The highest level of metadata.version we read (Kafka 4.4-IV2) and the one we write to new logs (3.9-IV0).
  */
 #define METADATA_VERSION_MIN     7
-#define METADATA_VERSION_MAX     30
+#define METADATA_VERSION_MAX     33
 #define METADATA_VERSION_WRITTEN 21
 
 #define METADATA_GROUP_VERSION   1 /* the consumer protocol of KIP-848 */

@@ -11,13 +11,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define REGISTRATION_VERSION 4 /* older ones leave out features whose minimum is 0 */
-#define HEARTBEAT_VERSION    2
-#define AGAIN_US             1000000 /* after a refused registration */
-#define HASTY_BEAT_US        50000   /* while something depends on the answer */
-#define LINGER_US            200000 /* the others read within milliseconds who leads now; until then they ask us */
-#define LEAVING_SILENCE_US   5000000 /* without an answer: nobody is there to let us go */
-#define MEMBER_TEXT_BYTES    400u
+#define REGISTRATION_VERSION  4       /* older ones leave out features whose minimum is 0 */
+#define HEARTBEAT_VERSION_MIN 1       /* has offline directories */
+#define HEARTBEAT_VERSION_MAX 2       /* has cordoned directories: Kafka 4.3 */
+#define AGAIN_US              1000000 /* after a refused registration */
+#define HASTY_BEAT_US         50000   /* while something depends on the answer */
+#define LINGER_US             200000 /* the others read within milliseconds who leads now; until then they ask us */
+#define LEAVING_SILENCE_US    5000000 /* without an answer: nobody is there to let us go */
+#define MEMBER_TEXT_BYTES     400u
 
 enum member_stage {
     MEMBER_OUTSIDE,
@@ -165,8 +166,8 @@ static void note_registration(struct peer_request *request, pst_err_t error, con
         return;
     }
     snprintf(member->text, sizeof member->text, "%s", error == PST_ERR_NONE ? refusal_text(code) : text);
-    if (error == PST_ERR_CLOSED || member->is_leaving || !refusal_may_pass(code) ||
-        reactor_now_us(reactor_of(member)) + AGAIN_US > member->register_by_us) {
+    if (error == PST_ERR_CLOSED || error == PST_ERR_UNSUPPORTED || member->is_leaving ||
+        !refusal_may_pass(code) || reactor_now_us(reactor_of(member)) + AGAIN_US > member->register_by_us) {
         end_registration(member, code, -1);
         if (member->is_leaving)
             finish_leaving(member);
@@ -370,8 +371,8 @@ static void send_heartbeat(struct member *member)
         body->cordoned_log_dirs_count = (int32_t)member->cordoned_count;
     }
     member->request = (struct peer_request){.api_key = API_BROKER_HEARTBEAT,
-                                            .version_min = HEARTBEAT_VERSION,
-                                            .version_max = HEARTBEAT_VERSION,
+                                            .version_min = HEARTBEAT_VERSION_MIN,
+                                            .version_max = HEARTBEAT_VERSION_MAX,
                                             .body = body,
                                             .timeout_ms = timeout_ms,
                                             .answered = note_heartbeat};

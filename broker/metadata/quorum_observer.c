@@ -11,13 +11,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define FETCH_VERSION          18
+#define FETCH_VERSION_MIN      17 /* Kafka 3.9 */
+#define FETCH_VERSION_MAX      18 /* Kafka 4.1: the response comes as soon as records are committed */
 #define FETCH_SNAPSHOT_VERSION 1
 #define SNAPSHOT_PART_BYTES    (1 << 20)
 #define SNAPSHOT_MAX           (1u << 30)
 #define PAUSE_US               100000  /* before the next controller is asked, and while there is no room */
 #define DEAF_US                1000000 /* how long a leader that has not answered is left alone */
 #define SILENCE_COMPLAINT_US   10000000
+#define UNUSABLE_ROUNDS        3 /* through all controllers, before the start fails */
 
 struct observer {
     struct observer_settings settings;
@@ -27,7 +29,8 @@ struct observer {
     struct peer_line *line;
     char host[TAIL_HOST_BYTES]; /* where the line goes */
     uint16_t port;
-    bool has_read; /* since the start */
+    bool has_read;           /* since the start */
+    unsigned unusable_count; /* responses in a row that this broker cannot use */
     int32_t
         deaf_epoch; /* whose leader has not answered; others may name it until they have elected the next */
     int64_t deaf_until_us;
@@ -135,6 +138,23 @@ static void note_no_answer(struct observer *observer, const char *text)
         observer->deaf_until_us = observer_now_us(observer) + DEAF_US;
     }
     try_next_controller(observer, text);
+}
+
+/* The controller is too old, belongs to another cluster, or has sent damaged records.  A broker that has read
+ * metadata goes on with what it knows, and keeps asking.  A start fails once no controller has anything else
+ * to say. */
+static void skip_unusable_controller(struct observer *observer, const char *why)
+{
+    if (++observer->unusable_count >= UNUSABLE_ROUNDS * observer->bootstrap.count && !observer->has_read) {
+        observer->settings.on_fault(observer->settings.arg, why);
+        return;
+    }
+    if (observer->leads) { /* requests must not reach what now listens at its address */
+        LOG_ERROR("metadata.controller.unusable", "address=%s:%u reason=\"%s\"", observer->host,
+                  observer->port, why);
+        peers_set_controller(observer->settings.peers, -1, NULL, 0);
+    }
+    note_no_answer(observer, why);
 }
 
 static void note_leading(struct observer *observer)
@@ -255,7 +275,12 @@ static void note_records(struct peer_request *request, pst_err_t error, const ch
 
     if (error == PST_ERR_CLOSED)
         return;
+    if (error == PST_ERR_UNSUPPORTED) {
+        skip_unusable_controller(observer, text);
+        return;
+    }
     if (error != PST_ERR_NONE) {
+        observer->unusable_count = 0;
         note_no_answer(observer, text);
         return;
     }
@@ -263,6 +288,7 @@ static void note_records(struct peer_request *request, pst_err_t error, const ch
     advice = quorum_tail_take(tail, response, request->frame, &committed, &observer->snapshot);
     if (!list_is_empty(&committed))
         observer->settings.take_batches(observer->settings.arg, &committed);
+    observer->unusable_count = 0;
     switch (advice) {
     case TAIL_GO_ON:
         observer->has_read = true;
@@ -305,8 +331,8 @@ static void ask_for_records(struct observer *observer)
                     &observer->question);
     observer->request =
         (struct peer_request){.api_key = API_FETCH,
-                              .version_min = FETCH_VERSION,
-                              .version_max = FETCH_VERSION,
+                              .version_min = FETCH_VERSION_MIN,
+                              .version_max = FETCH_VERSION_MAX,
                               .body = &observer->question.request,
                               .timeout_ms = settings->options->controller_quorum_fetch_timeout_ms,
                               .answered = note_records};

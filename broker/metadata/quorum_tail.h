@@ -24,7 +24,7 @@ void tail_batch_free(struct tail_batch *batch);
 void tail_batches_free(struct list *batches);
 
 #define TAIL_HOST_BYTES 256u
-#define TAIL_TEXT_BYTES 300u
+#define TAIL_TEXT_BYTES 400u
 
 struct quorum_tail {
     int32_t leader_id; /* -1: not known */

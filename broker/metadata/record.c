@@ -23,6 +23,7 @@
 #include "msg/topic_record.h"
 #include "msg/unfence_broker_record.h"
 #include "msg/unregister_broker_record.h"
+#include "msg/unregister_controller_record.h"
 #include "msg/user_scram_credential_record.h"
 #include "msg/zk_migration_state_record.h"
 
@@ -347,8 +348,11 @@ static enum pst_status apply_feature(struct image_change *change, const void *me
     if (level == 0)
         return PST_OK;
     snprintf(change->text, sizeof change->text,
-             "feature %.*s is at level %d, which this version does not know", STR_FORMAT(record->name),
-             level);
+             "feature %.*s is at level %d, which this version does not know: it supports the metadata of "
+             "Apache Kafka "
+             "3.3 to 4.4 (metadata.version %d to %d). Upgrade Penstock, or format new controllers with "
+             "\"kafka-storage.sh format --release-version 4.4\"",
+             STR_FORMAT(record->name), level, METADATA_VERSION_MIN, METADATA_VERSION_MAX);
     return PST_UNSUPPORTED;
 }
 
@@ -615,6 +619,14 @@ static enum pst_status apply_controller(struct image_change *change, const void 
     return keep_named(change, "controller", record->controller_id, STR_LITERAL(""), value, true);
 }
 
+static enum pst_status apply_unregister_controller(struct image_change *change, const void *message,
+                                                   struct str value)
+{
+    const struct unregister_controller_record *record = message;
+
+    return keep_named(change, "controller", record->controller_id, STR_LITERAL(""), value, false);
+}
+
 static int compare_record_entities(const void *a, const void *b)
 {
     return str_compare(((const struct client_quota_record_entity_data *)a)->entity_type,
@@ -681,6 +693,7 @@ static const struct record_row {
     {RECORD_REMOVE_DELEGATION_TOKEN, &remove_delegation_token_record_schema, apply_remove_token},
     {RECORD_REGISTER_CONTROLLER, &register_controller_record_schema, apply_controller},
     {RECORD_CLEAR_ELR, &clear_elr_record_schema, apply_clear_elr},
+    {RECORD_UNREGISTER_CONTROLLER, &unregister_controller_record_schema, apply_unregister_controller},
 };
 
 static const struct record_row *row_of(int16_t type)

@@ -36,6 +36,7 @@ enum metadata_record_type {
     RECORD_REMOVE_DELEGATION_TOKEN = 26,
     RECORD_REGISTER_CONTROLLER = 27,
     RECORD_CLEAR_ELR = 28,
+    RECORD_UNREGISTER_CONTROLLER = 29,
 };
 
 /* Appends the framed message.  Outcomes as message_encode. */

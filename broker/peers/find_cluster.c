@@ -21,6 +21,7 @@ struct cluster_question {
     struct peer_line *line;
     sem_t answered;
     bool found;
+    unsigned too_old_count; /* controllers of this round that lack the request */
     char *ret;
     size_t ret_size;
     struct buf *messages;
@@ -37,6 +38,7 @@ static void note_cluster(struct peer_request *request, pst_err_t error, const ch
     const struct describe_cluster_response *response = message;
 
     if (error != PST_ERR_NONE) {
+        question->too_old_count += error == PST_ERR_UNSUPPORTED;
         buf_printf(question->messages, "%s\n", text);
     } else if (response->error_code != KAFKA_NONE) {
         refuse_controller(question, kafka_error_text(response->error_code));
@@ -109,8 +111,9 @@ enum pst_status peers_find_cluster(struct peers *peers, int64_t timeout_ms, char
     question.body.endpoint_type = ENDPOINT_CONTROLLERS;
     for (unsigned i = 0; (left_us = until_us - reactor_now_us(&peers->reactor)) > 0; i++) {
         if (i == controllers.count) {
-            if (left_us <= PAUSE_US)
+            if (left_us <= PAUSE_US || question.too_old_count == controllers.count)
                 break;
+            question.too_old_count = 0;
             if (!told) /* the first of them will do */
                 LOG_WARN("peers.no_controller", "reason=\"%.*s\"",
                          (int)strcspn((const char *)messages->at + said, "\n"),

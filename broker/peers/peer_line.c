@@ -7,7 +7,7 @@
 
 #define COMPLAIN_EVERY_US 60000000
 #define MENTION_AFTER_US  1000000 /* trouble that is over */
-#define REASON_BYTES      300
+#define REASON_BYTES      400
 
 struct peer_line {
     struct list link; /* in peers->lines */
@@ -144,12 +144,32 @@ static void note_line_works(struct peer_line *line)
     line->in_trouble = false;
 }
 
+/* The Kafka release that supports metadata.version up to this level.  NULL: it is 3.9 or later, or not known.
+ */
+static const char *unsupported_release(int16_t level)
+{
+    static const struct {
+        int16_t level_max;
+        const char *name;
+    } releases[] = {{0, NULL}, {14, "3.6 or older"}, {19, "3.7"}, {20, "3.8"}};
+
+    for (size_t i = 0; i < sizeof releases / sizeof releases[0]; i++) {
+        if (level <= releases[i].level_max)
+            return releases[i].name;
+    }
+    return NULL;
+}
+
 static void end_call_badly(struct line_call *call, const struct answer *answer)
 {
     const char *address = channel_address(call->line->channel);
+    const char *release = unsupported_release(channel_metadata_version(call->line->channel));
     char text[REASON_BYTES];
 
-    if (strncmp(answer->text, address, strlen(address)) == 0)
+    if (answer->code == PST_ERR_UNSUPPORTED && release != NULL)
+        snprintf(text, sizeof text, "%s: it runs Apache Kafka %s; upgrade it to a release from 3.9 to 4.4",
+                 answer->text, release);
+    else if (strncmp(answer->text, address, strlen(address)) == 0)
         snprintf(text, sizeof text, "%s", answer->text);
     else
         snprintf(text, sizeof text, "%s: %s", address, answer->text);
@@ -224,7 +244,6 @@ void peer_line_submit(struct peer_line *line, struct peer_request *request)
                                .exchange = {.api_key = request->api_key,
                                             .version_min = request->version_min,
                                             .version_max = request->version_max,
-                                            .exact = request->version_min == request->version_max,
                                             .ends_line = true,
                                             .deadline_us = request->deadline_us,
                                             .encode = encode_line_call,

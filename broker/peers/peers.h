@@ -35,7 +35,7 @@ enum controller_line { LINE_HEARTBEATS, LINE_PARTITIONS, LINE_FORWARDED, LINE_OT
 /* Embedded in a struct of its sender, which keeps it and `body` until `answered`. */
 struct peer_request {
     int16_t api_key;
-    int16_t version_min; /* equal: this version is sent, whatever the other side says it serves */
+    int16_t version_min; /* the highest that both sides know is sent; none: PST_ERR_UNSUPPORTED */
     int16_t version_max;
     const void *body; /* a struct of the API's request schema */
     int64_t timeout_ms;

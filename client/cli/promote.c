@@ -160,8 +160,10 @@ static void tell_steps(const struct promotion *promotion, bool dry_run)
            "     process.roles=broker\n"
            "     controller.quorum.bootstrap.servers=%s\n"
            "3. When it serves, let the cluster use what its controllers can:\n"
-           "     kafka-features.sh --bootstrap-controller HOST:PORT upgrade --feature metadata.version=%d "
+           "     kafka-features.sh --bootstrap-controller HOST:PORT upgrade --feature metadata.version=LEVEL "
            "--feature eligible.leader.replicas.version=1\n"
+           "   LEVEL is the highest that \"kafka-features.sh describe\" shows, at most %d. Leave the second "
+           "feature out before Kafka 4.0.\n"
            "4. Start more brokers, and give topics more replicas with kafka-reassign-partitions.sh.\n"
            "\n"
            "Until step 2 the way back is: rm -r %s && mv %s %s\n",

@@ -66,6 +66,11 @@ struct channel *channel_new(struct channel_env *env, const char *host, uint16_t 
     return channel;
 }
 
+int16_t channel_metadata_version(const struct channel *channel)
+{
+    return channel->versions.metadata_version;
+}
+
 const char *channel_address(const struct channel *channel)
 {
     return channel->address;

@@ -71,6 +71,8 @@ void channel_aim(struct channel *channel, const char *host, uint16_t port);
 bool channel_is_up(const struct channel *channel);
 /* After a failure: the pause before the next attempt has not passed yet. */
 bool channel_is_backing_off(const struct channel *channel);
+/* The highest metadata.version that the node supports, which tells its Kafka release.  0: not known. */
+int16_t channel_metadata_version(const struct channel *channel);
 /* "host:port" */
 const char *channel_address(const struct channel *channel);
 

@@ -43,7 +43,6 @@ struct exchange {
     int64_t deadline_us;  /* monotonic; from then on it fails with PST_ERR_TIMED_OUT */
     int64_t answer_by_us; /* set when sent: later, the connection is closed */
     bool one_way;         /* no answer will come (acks=0): done() when written */
-    bool exact;           /* sent in version_max, whatever the other side says it serves */
     bool ends_line;       /* the connection is closed when the deadline has passed without an answer */
     bool setup;           /* the channel's own, before the connection takes others */
     bool settled;         /* done() was called */

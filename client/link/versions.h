@@ -14,10 +14,11 @@ struct api_range {
 
 struct versions {
     struct api_range apis[API_COUNT];
+    int16_t metadata_version; /* the highest level that the node supports; 0: it did not say */
 };
 
 void versions_read(struct versions *versions, const struct api_versions_response *response);
-/* Sets exchange->version to the highest common version, or the one it insists on.  False: there is none. */
+/* Sets exchange->version to the highest common version.  False: there is none. */
 bool versions_choose(const struct versions *versions, struct exchange *exchange);
 
 #endif

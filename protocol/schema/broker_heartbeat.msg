@@ -5,7 +5,7 @@ message BrokerHeartbeatRequest request 63 0-2 flexible 0+ {
     WantFence bool 0+
     WantShutDown bool 0+
     OfflineLogDirs []uuid 1+ tag 0
-    CordonedLogDirs []uuid 2+ null 2+ tag 1 default null
+    CordonedLogDirs []uuid 2+ null 2+ tag 1 default null ignorable
 }
 
 message BrokerHeartbeatResponse response 63 0-2 flexible 0+ {

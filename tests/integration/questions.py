@@ -557,6 +557,8 @@ def quorum(k):
             answer = k.call("UpdateFeatures", version, {"timeoutMs": 9000, "validateOnly": 1, "featureUpdates": [
                 dict(zip(("feature", "maxVersionLevel", "upgradeType"), feature)) for feature in features]})
             answer["errorMessage"] = re.sub(r"from \d+ to", "from <level> to", answer["errorMessage"] or "")
+            # the responses were recorded from Kafka 4.3, whose metadata.version ends at 30
+            answer["errorMessage"] = answer["errorMessage"].replace("versions 7-33", "versions 7-30")
             k.note("UpdateFeatures %d: %s" % (version, features), answer)
     k.all("not only checked", "UpdateFeatures", {"timeoutMs": 9000, "featureUpdates": [
         {"feature": "metadata.version", "maxVersionLevel": 30}]})

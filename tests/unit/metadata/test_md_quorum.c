@@ -12,7 +12,9 @@
 #include "msg/begin_transaction_record.h"
 #include "msg/broker_heartbeat.h"
 #include "msg/end_transaction_record.h"
+#include "msg/register_controller_record.h"
 #include "msg/remove_topic_record.h"
+#include "msg/unregister_controller_record.h"
 
 #include <semaphore.h>
 #include <setjmp.h>
@@ -354,6 +356,23 @@ static void a_topic_that_is_made_again_is_deleted_before(void **state)
     assert_int_equal(f->deleted_late, 0);
 }
 
+static void the_records_of_kafka_4_4_are_read(void **state)
+{
+    struct fixture *f = *state;
+    struct register_controller_record registered;
+    struct unregister_controller_record unregistered = {.controller_id = 3002};
+
+    message_init(&register_controller_record_schema, &registered);
+    registered.controller_id = unregistered.controller_id;
+    controller_add_feature(&f->controller, "metadata.version", 33);
+    controller_add(&f->controller, RECORD_REGISTER_CONTROLLER, 0, &register_controller_record_schema,
+                   &registered);
+    controller_add(&f->controller, RECORD_UNREGISTER_CONTROLLER, 0, &unregister_controller_record_schema,
+                   &unregistered);
+    controller_add_topic(&f->controller, "later", 1);
+    wait_for_topic(f, "later");
+}
+
 static void only_committed_records_count(void **state)
 {
     struct fixture *f = *state;
@@ -604,6 +623,7 @@ int main(void)
         ROW(a_refusal_says_what_helps),
         ROW(metadata_transactions_are_seen_whole_or_not_at_all),
         ROW(a_topic_that_is_made_again_is_deleted_before),
+        ROW(the_records_of_kafka_4_4_are_read),
         ROW(only_committed_records_count),
         ROW(a_snapshot_replaces_what_is_there),
         ROW(a_copy_of_another_history_is_thrown_away),

@@ -293,11 +293,11 @@ static void begin_private_line(void *arg)
     peer_line_send(mine->line, &mine->request);
 }
 
-static void a_request_may_insist_on_a_version(void **state)
+static void the_highest_common_version_is_sent(void **state)
 {
     struct private_line mine = {.stage = *state,
                                 .request = {.api_key = API_DESCRIBE_CLUSTER,
-                                            .version_min = 2, /* the node claims to know 1 */
+                                            .version_min = 1, /* the node knows no later one */
                                             .version_max = 2,
                                             .body = &mine.body,
                                             .timeout_ms = PATIENCE_MS,
@@ -308,7 +308,7 @@ static void a_request_may_insist_on_a_version(void **state)
     reactor_run(peers_reactor(mine.stage->peers), begin_private_line, &mine);
     sem_wait(&mine.ended);
     sem_destroy(&mine.ended);
-    assert_int_equal(mine.version, 2);
+    assert_int_equal(mine.version, 1);
     assert_non_null(memmem(mine.frame->bytes, mine.frame->length, CLUSTER, sizeof CLUSTER - 1));
     frame_ref_drop(mine.frame);
 }
@@ -372,7 +372,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_next_controller_gets_what_the_last_has_not_done, open_stage,
                                         close_stage),
         cmocka_unit_test_setup_teardown(a_controller_that_breaks_off_is_asked_again, open_stage, close_stage),
-        cmocka_unit_test_setup_teardown(a_request_may_insist_on_a_version, open_stage, close_stage),
+        cmocka_unit_test_setup_teardown(the_highest_common_version_is_sent, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(any_controller_knows_the_cluster, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(everything_ends_with_the_peers, open_stage, close_stage),
     };

@@ -1,0 +1,126 @@
+#!/usr/bin/env python3
+"""Brokers join a controller of each supported Kafka release, formatted as the README says, and refuse the others at once.
+
+Arguments choose among the cases, such as 4.4.0 or 3.8.1. Maven fetches each release on first use."""
+import contextlib
+import os
+import subprocess
+import sys
+from collections.abc import Iterator
+
+from nodes import CLUSTER_ID, HERE, Broker, eventually, kafka_answers
+from install import CACHE, QUICK_JVM, installed, need
+from kafka import START_SECONDS, free_ports
+from messages import ask
+from penstock import TMP, batch, wait_for
+
+FEATURES = ["--feature", "share.version=0", "--feature", "streams.version=0"]
+# release: the metadata.version that it formats with
+SUPPORTED = {"3.9.1": 21, "4.0.0": 25, "4.1.0": 27, "4.2.0": 29, "4.3.1": 30, "4.4.0": 33}
+
+
+class Controller:
+    """One controller of this release, in the role of a nodes.Cluster."""
+
+    def __init__(self, release: str, port: int) -> None:
+        self.libs, self.port = os.path.join(CACHE, "kafka-" + release, "libs"), port
+        need("java", "mvn")
+        pom = os.path.join(HERE, "release", "pom.xml")
+        installed("kafka-" + release, [pom], [(["mvn", "-B", "-q", "-f", pom, "-Dkafka.version=" + release,
+                                                "dependency:copy-dependencies", "-DoutputDirectory=" + self.libs], None)])
+
+    def servers(self) -> str:
+        return "127.0.0.1:%d" % self.port
+
+    def java(self, *arguments: str) -> list[str]:
+        return ["java", *QUICK_JVM, "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", self.libs + "/*", *arguments]
+
+
+@contextlib.contextmanager
+def running(case: str, release: str, flags: list[str], settings: str = "") -> Iterator[Controller]:
+    controller = Controller(release, free_ports(1)[0])
+    folder = os.path.join(TMP, case)
+    os.makedirs(folder)
+    config = os.path.join(folder, "controller.properties")
+    with open(config, "w") as f:
+        f.write(f"process.roles=controller\nnode.id=3001\nlisteners=CONTROLLER://{controller.servers()}\n"
+                f"controller.listener.names=CONTROLLER\nlog.dirs={folder}/controller\n{settings}")
+        if "--standalone" in flags:
+            f.write(f"controller.quorum.bootstrap.servers={controller.servers()}\n")
+        else:
+            f.write(f"controller.quorum.voters=3001@{controller.servers()}\n")
+    with open(os.path.join(folder, "controller.log"), "wb") as log:
+        quiet = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log}
+        subprocess.run(controller.java("kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", config, *flags),
+                       check=True, timeout=START_SECONDS, **quiet)
+        process = subprocess.Popen(controller.java("kafka.Kafka", config), **quiet)
+    try:
+        wait_for(lambda: kafka_answers(controller.port), "the controller in " + folder, START_SECONDS)
+        yield controller
+    finally:
+        process.kill()
+        process.wait()
+
+
+def new_broker(case: str, controller: Controller, node_id: int) -> Broker:
+    broker = Broker(controller, node_id)
+    broker.dir = os.path.join(TMP, case, "b%d" % node_id)
+    broker.log = broker.dir + ".log"
+    return broker
+
+
+def partition(broker: Broker) -> dict:
+    parts = ask(broker.client(), "Metadata", 9, {"topics": [{"name": "t"}], "allowAutoTopicCreation": False})["topics"][0]["partitions"]
+    assert parts
+    return parts[0]
+
+
+def is_joined(release: str) -> None:
+    """Registration, heartbeats, forwarding, producer ids, replication, a change of leader and AlterPartition."""
+    with running(release, release, ["--standalone", *(FEATURES if release >= "4.1" else [])]) as controller:
+        brokers = {node_id: new_broker(release, controller, node_id) for node_id in (1, 2)}
+        try:
+            for broker in brokers.values():
+                broker.start()
+            features = ask(brokers[1].client(), "ApiVersions", 4, {"clientSoftwareName": "test", "clientSoftwareVersion": "1"})
+            levels = {feature["name"]: feature["maxVersionLevel"] for feature in features["finalizedFeatures"]}
+            assert levels["metadata.version"] == SUPPORTED[release], levels
+            assert brokers[1].client().create_topic("t", 1, [], 2)[0] == 0
+            eventually(lambda: ask(brokers[1].client(), "InitProducerId", 4, {"transactionalId": None})["errorCode"] == 0)
+            first = eventually(lambda: brokers.get(partition(brokers[1])["leaderId"]))
+            second = brokers[3 - first.node_id]
+            eventually(lambda: first.client().produce("t", batch([b"before"]))[0] == 0)
+            first.stop()
+            eventually(lambda: b"before" in second.client().fetch("t", 0)[2])
+            first.start()
+            eventually(lambda: len(partition(second)["isrNodes"]) == 2, 60)
+            for broker in brokers.values():
+                assert "does not serve" not in broker.text(), broker.text()
+        finally:
+            for broker in brokers.values():
+                if broker.process:
+                    broker.kill()
+
+
+def is_refused(case: str, release: str, flags: list[str], settings: str, *texts: str) -> None:
+    with running(case, release, flags, settings) as controller:
+        broker = new_broker(case, controller, 1)
+        broker.settings.append("initial.broker.registration.timeout.ms=600000")  # the refusal must not be this timeout
+        done = subprocess.run(broker.command(), capture_output=True, text=True, timeout=60)
+        errors = "".join(line for line in done.stderr.splitlines() if line.startswith("error:"))
+        assert done.returncode == 1 and all(text in errors for text in texts), done.stderr
+
+
+REFUSED = {
+    "3.8.1": ("3.8.1", [], "", "Apache Kafka 3.8", "3.9 to 4.4"),
+    "later": ("4.4.0", ["--standalone", "--release-version", "4.5-IV0", *FEATURES], "unstable.feature.versions.enable=true\n",
+              "metadata.version is at level 34", "--release-version 4.4"),
+    "features": ("4.4.0", ["--standalone"], "", "--feature share.version=0 --feature streams.version=0"),
+}
+
+for name in sys.argv[1:] or [*SUPPORTED, *REFUSED]:
+    if name in SUPPORTED:
+        is_joined(name)
+    else:
+        is_refused(name, *REFUSED[name])
+    print("ok", name, flush=True)
