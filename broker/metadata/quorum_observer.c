@@ -288,7 +288,8 @@ static void note_records(struct peer_request *request, pst_err_t error, const ch
     advice = quorum_tail_take(tail, response, request->frame, &committed, &observer->snapshot);
     if (!list_is_empty(&committed))
         observer->settings.take_batches(observer->settings.arg, &committed);
-    observer->unusable_count = 0;
+    if (advice != TAIL_FAULT)
+        observer->unusable_count = 0;
     switch (advice) {
     case TAIL_GO_ON:
         observer->has_read = true;
@@ -314,7 +315,7 @@ static void note_records(struct peer_request *request, pst_err_t error, const ch
         observer->settings.on_fault(observer->settings.arg, tail->text);
         return;
     case TAIL_FAULT:
-        observer->settings.on_fault(observer->settings.arg, tail->text);
+        skip_unusable_controller(observer, tail->text);
         return;
     }
 }

@@ -60,7 +60,7 @@ enum tail_advice {
     TAIL_TRY_NEXT, /* ask any other controller; `text` says why */
     TAIL_SNAPSHOT, /* fetch *ret_snapshot */
     TAIL_DIVERGED, /* the controllers do not have what was committed; `text` */
-    TAIL_FAULT,    /* asking again is of no use; `text` */
+    TAIL_FAULT,    /* this controller is of another cluster, or its response is damaged; `text` */
 };
 
 /* Takes an answer; `frame` has its bytes.  Batches that are committed by now are appended to `committed`, and

@@ -180,6 +180,30 @@ void controller_go_deaf(struct controller *controller, bool deaf)
     pthread_mutex_unlock(&controller->lock);
 }
 
+void controller_set_cluster(struct controller *controller, const char *cluster_id)
+{
+    pthread_mutex_lock(&controller->lock);
+    controller->cluster_id = cluster_id;
+    pthread_mutex_unlock(&controller->lock);
+}
+
+void controller_damage(struct controller *controller, bool damages)
+{
+    pthread_mutex_lock(&controller->lock);
+    controller->damages = damages;
+    pthread_mutex_unlock(&controller->lock);
+}
+
+unsigned controller_fetch_count(struct controller *controller)
+{
+    unsigned count;
+
+    pthread_mutex_lock(&controller->lock);
+    count = controller->fetch_count;
+    pthread_mutex_unlock(&controller->lock);
+    return count;
+}
+
 /* ---- answers ---- */
 
 static void answer_api_versions(struct api_versions_response *answer, struct arena *arena)
@@ -240,6 +264,8 @@ static void answer_fetch(const struct controller *controller, const struct fetch
         memcpy(bytes + part->records.length, batch->bytes.at, batch->bytes.length);
         part->records.length += batch->bytes.length;
     }
+    if (controller->damages && part->records.length > 0)
+        bytes[part->records.length - 1] ^= 1;
 }
 
 static void answer_snapshot(const struct controller *controller, const struct fetch_snapshot_request *request,
@@ -323,6 +349,7 @@ static void fill_answer(struct controller *controller, int16_t key, const void *
         answer_api_versions(answer, arena);
         return;
     case API_FETCH:
+        controller->fetch_count++;
         answer_fetch(controller, request, answer, arena);
         return;
     case API_FETCH_SNAPSHOT:

@@ -35,6 +35,8 @@ struct controller {
     struct uuid incarnation;
     bool fenced;
     bool deaf;
+    bool damages; /* the records of Fetch responses */
+    unsigned fetch_count;
     int32_t offline_count;
     int32_t cordoned_count;
     struct record_batch_builder *builder;
@@ -61,5 +63,10 @@ int32_t controller_offline_count(struct controller *controller);
 int32_t controller_cordoned_count(struct controller *controller);
 /* It breaks every connection as soon as something is asked. */
 void controller_go_deaf(struct controller *controller, bool deaf);
+/* From now on it belongs to this cluster; the id is borrowed. */
+void controller_set_cluster(struct controller *controller, const char *cluster_id);
+/* Records in Fetch responses fail their CRC. */
+void controller_damage(struct controller *controller, bool damages);
+unsigned controller_fetch_count(struct controller *controller);
 
 #endif

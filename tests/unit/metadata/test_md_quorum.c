@@ -280,6 +280,56 @@ static void a_fenced_broker_can_register_again(void **state)
     assert_int_equal(take_step(f, &step, send_unfence), KAFKA_NONE);
 }
 
+/* More Fetch requests than it takes to end a start. */
+static void await_many_fetches(struct fixture *f)
+{
+    unsigned enough = controller_fetch_count(&f->controller) + 6;
+
+    for (int i = 0; i < PATIENCE_MS * 1000 / LOOK_EACH_US && controller_fetch_count(&f->controller) < enough;
+         i++)
+        usleep(LOOK_EACH_US);
+    assert_true(controller_fetch_count(&f->controller) >= enough);
+}
+
+static void a_foreign_controller_does_not_end_a_joined_broker(void **state)
+{
+    struct fixture *f = *state;
+
+    assert_int_equal(join(f), KAFKA_NONE);
+    controller_set_cluster(&f->controller, "another");
+    controller_add_topic(&f->controller, "t", 1);
+    await_many_fetches(f);
+    assert_false(metadata_is_offline(f->md));
+    assert_false(has_topic(f, "t"));
+    controller_set_cluster(&f->controller, CLUSTER);
+    wait_for_topic(f, "t");
+}
+
+static void a_foreign_controller_ends_a_start(void **state)
+{
+    struct fixture *f = *state;
+
+    close_quorum(f);
+    controller_set_cluster(&f->controller, "another");
+    open_quorum(f);
+    assert_int_not_equal(join(f), KAFKA_NONE);
+    assert_non_null(strstr(f->text, "another cluster"));
+}
+
+static void a_damaged_batch_is_fetched_again(void **state)
+{
+    struct fixture *f = *state;
+
+    assert_int_equal(join(f), KAFKA_NONE);
+    controller_damage(&f->controller, true);
+    controller_add_topic(&f->controller, "t", 1);
+    await_many_fetches(f);
+    assert_false(metadata_is_offline(f->md));
+    assert_false(has_topic(f, "t"));
+    controller_damage(&f->controller, false);
+    wait_for_topic(f, "t");
+}
+
 static void a_registration_is_tried_again_while_an_old_session_lasts(void **state)
 {
     struct fixture *f = *state;
@@ -620,6 +670,9 @@ int main(void)
         ROW(every_start_is_a_new_incarnation),
         ROW(a_fenced_broker_can_register_again),
         ROW(a_registration_is_tried_again_while_an_old_session_lasts),
+        ROW(a_foreign_controller_does_not_end_a_joined_broker),
+        ROW(a_foreign_controller_ends_a_start),
+        ROW(a_damaged_batch_is_fetched_again),
         ROW(a_refusal_says_what_helps),
         ROW(metadata_transactions_are_seen_whole_or_not_at_all),
         ROW(a_topic_that_is_made_again_is_deleted_before),
