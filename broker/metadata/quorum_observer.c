@@ -5,6 +5,7 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
+#include "msg/describe_quorum.h"
 #include "msg/fetch_snapshot.h"
 
 #include <inttypes.h>
@@ -41,6 +42,10 @@ struct observer {
 
     struct peer_request request; /* one at a time */
     struct tail_question question;
+    bool is_no_voter; /* the check of our node.id is over */
+    struct describe_quorum_request voters_request;
+    struct describe_quorum_request_topic_data voters_topic;
+    struct describe_quorum_request_partition_data voters_partition;
     struct fetch_snapshot_request snapshot_request;
     struct fetch_snapshot_request_topic_snapshot snapshot_topic;
     struct fetch_snapshot_request_partition_snapshot snapshot_part;
@@ -170,6 +175,72 @@ static void note_leading(struct observer *observer)
     LOG_INFO("metadata.controller", "node=%" PRId32 " address=%s:%u epoch=%" PRId32, observer->tail.leader_id,
              observer->host, observer->port, observer->tail.leader_epoch);
     peers_set_controller(observer->settings.peers, observer->tail.leader_id, observer->host, observer->port);
+}
+
+/* ---- our node.id ---- */
+
+/* The leader takes a Fetch with a voter's id for that voter's acknowledgement.  So the voters are looked at
+ * before the first Fetch that carries the leader's epoch; those with epoch 0 only find the leader. */
+
+static void refuse_node_id(struct observer *observer)
+{
+    char text[TAIL_TEXT_BYTES];
+
+    snprintf(text, sizeof text,
+             "node.id=%" PRId32
+             " is the id of a controller: give this broker a node.id that no controller and no other "
+             "broker has. If its log.dirs are new, delete meta.properties there, which holds the old id",
+             observer->settings.node_id);
+    observer->settings.on_fault(observer->settings.arg, text);
+}
+
+static void note_voters(struct peer_request *request, pst_err_t error, const char *text, const void *message)
+{
+    struct observer *observer = CONTAINER_OF(request, struct observer, request);
+    const struct describe_quorum_response *response = message;
+    const struct describe_quorum_response_partition_data *part = NULL;
+
+    if (error == PST_ERR_CLOSED)
+        return;
+    if (error == PST_ERR_NONE && response->topics_count == 1 && response->topics[0].partitions_count == 1)
+        part = &response->topics[0].partitions[0];
+    if ((error != PST_ERR_NONE && error != PST_ERR_UNSUPPORTED) ||
+        (part != NULL && part->error_code == KAFKA_NOT_LEADER_OR_FOLLOWER)) {
+        quorum_tail_forget_leader(&observer->tail);
+        try_next_controller(observer, part == NULL ? text : kafka_error_text(part->error_code));
+        return;
+    }
+    for (int32_t i = 0; part != NULL && i < part->current_voters_count; i++) {
+        if (part->current_voters[i].replica_id == observer->settings.node_id) {
+            refuse_node_id(observer);
+            return;
+        }
+    }
+    observer->is_no_voter = true; /* also where the broker's user may not describe the cluster */
+    ask_for_records(observer);
+}
+
+static void ask_for_voters(struct observer *observer)
+{
+    if (observer->tail.leader_id == observer->settings.node_id) {
+        refuse_node_id(observer);
+        return;
+    }
+    observer->voters_topic =
+        (struct describe_quorum_request_topic_data){.topic_name = STR_LITERAL("__cluster_metadata"),
+                                                    .partitions = &observer->voters_partition,
+                                                    .partitions_count = 1};
+    message_init(&describe_quorum_request_schema, &observer->voters_request);
+    observer->voters_request.topics = &observer->voters_topic;
+    observer->voters_request.topics_count = 1;
+    observer->request = (struct peer_request){
+        .api_key = API_DESCRIBE_QUORUM,
+        .version_max = message_version_max(&describe_quorum_request_schema),
+        .body = &observer->voters_request,
+        .timeout_ms = observer->settings.options->controller_quorum_request_timeout_ms,
+        .answered = note_voters,
+    };
+    peer_line_send(observer->line, &observer->request);
 }
 
 /* ---- snapshots ---- */
@@ -326,6 +397,10 @@ static void ask_for_records(struct observer *observer)
 
     if (!settings->has_room(settings->arg)) {
         ask_later(observer);
+        return;
+    }
+    if (!observer->is_no_voter && observer->tail.leader_epoch > 0) {
+        ask_for_voters(observer);
         return;
     }
     quorum_tail_ask(&observer->tail, settings->node_id, settings->cluster_id, &settings->directory,

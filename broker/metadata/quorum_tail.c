@@ -40,6 +40,13 @@ void quorum_tail_restart(struct quorum_tail *tail, struct snapshot_id from)
     tail->committed = from;
 }
 
+void quorum_tail_forget_leader(struct quorum_tail *tail)
+{
+    tail->leader_id = -1;
+    tail->leader_epoch = 0;
+    tail->leader_host[0] = '\0';
+}
+
 void quorum_tail_drop(struct quorum_tail *tail)
 {
     tail_batches_free(&tail->waiting);

@@ -43,6 +43,8 @@ struct quorum_tail {
 void quorum_tail_init(struct quorum_tail *tail, struct snapshot_id from);
 /* The same later on; the leader stays. */
 void quorum_tail_restart(struct quorum_tail *tail, struct snapshot_id from);
+/* The next request has epoch 0, and its response names the leader. */
+void quorum_tail_forget_leader(struct quorum_tail *tail);
 void quorum_tail_drop(struct quorum_tail *tail); /* frees what waits */
 
 /* What to ask next. */

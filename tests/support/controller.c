@@ -10,6 +10,7 @@
 #include "msg/broker_heartbeat.h"
 #include "msg/broker_registration.h"
 #include "msg/broker_registration_change_record.h"
+#include "msg/describe_quorum.h"
 #include "msg/feature_level_record.h"
 #include "msg/fetch.h"
 #include "msg/fetch_snapshot.h"
@@ -194,6 +195,13 @@ void controller_damage(struct controller *controller, bool damages)
     pthread_mutex_unlock(&controller->lock);
 }
 
+void controller_set_other_voter(struct controller *controller, int32_t id)
+{
+    pthread_mutex_lock(&controller->lock);
+    controller->other_voter = id;
+    pthread_mutex_unlock(&controller->lock);
+}
+
 unsigned controller_fetch_count(struct controller *controller)
 {
     unsigned count;
@@ -208,13 +216,9 @@ unsigned controller_fetch_count(struct controller *controller)
 
 static void answer_api_versions(struct api_versions_response *answer, struct arena *arena)
 {
-    static const int16_t served[] = {API_FETCH,
-                                     API_CREATE_TOPICS,
-                                     API_API_VERSIONS,
-                                     API_FETCH_SNAPSHOT,
-                                     API_BROKER_REGISTRATION,
-                                     API_BROKER_HEARTBEAT,
-                                     API_ALLOCATE_PRODUCER_IDS};
+    static const int16_t served[] = {
+        API_FETCH,           API_CREATE_TOPICS,       API_API_VERSIONS,     API_FETCH_SNAPSHOT,
+        API_DESCRIBE_QUORUM, API_BROKER_REGISTRATION, API_BROKER_HEARTBEAT, API_ALLOCATE_PRODUCER_IDS};
     int32_t count = sizeof served / sizeof served[0];
 
     answer->api_keys = arena_alloc_zero(arena, (size_t)count * sizeof *answer->api_keys);
@@ -289,6 +293,22 @@ static void answer_snapshot(const struct controller *controller, const struct fe
     answer->topics_count = 1;
 }
 
+static void answer_voters(const struct controller *controller, struct describe_quorum_response *answer,
+                          struct arena *arena)
+{
+    struct describe_quorum_response_topic_data *topic = arena_alloc_zero(arena, sizeof *topic);
+    struct describe_quorum_response_partition_data *part = arena_alloc_zero(arena, sizeof *part);
+
+    part->current_voters = arena_alloc_zero(arena, 2 * sizeof *part->current_voters);
+    part->current_voters[0].replica_id = CONTROLLER_ID;
+    part->current_voters[1].replica_id = controller->other_voter;
+    part->current_voters_count = 2;
+    *topic = (struct describe_quorum_response_topic_data){
+        .topic_name = STR_LITERAL("__cluster_metadata"), .partitions = part, .partitions_count = 1};
+    answer->topics = topic;
+    answer->topics_count = 1;
+}
+
 static void register_broker(struct controller *controller, const struct broker_registration_request *request,
                             struct broker_registration_response *answer)
 {
@@ -354,6 +374,9 @@ static void fill_answer(struct controller *controller, int16_t key, const void *
         return;
     case API_FETCH_SNAPSHOT:
         answer_snapshot(controller, request, answer, arena);
+        return;
+    case API_DESCRIBE_QUORUM:
+        answer_voters(controller, answer, arena);
         return;
     case API_BROKER_REGISTRATION:
         register_broker(controller, request, answer);
@@ -459,7 +482,10 @@ void controller_start(struct controller *controller, const char *cluster_id)
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t length = sizeof address;
 
-    *controller = (struct controller){.cluster_id = cluster_id, .committed = INT64_MAX, .broker_epoch = -1};
+    *controller = (struct controller){.cluster_id = cluster_id,
+                                      .committed = INT64_MAX,
+                                      .broker_epoch = -1,
+                                      .other_voter = CONTROLLER_ID + 1};
     pthread_mutex_init(&controller->lock, NULL);
     controller->builder = record_batch_builder_new();
     controller->wake_fd = eventfd(0, EFD_CLOEXEC);

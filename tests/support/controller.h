@@ -37,6 +37,7 @@ struct controller {
     bool deaf;
     bool damages; /* the records of Fetch responses */
     unsigned fetch_count;
+    int32_t other_voter; /* beside the leader */
     int32_t offline_count;
     int32_t cordoned_count;
     struct record_batch_builder *builder;
@@ -67,6 +68,7 @@ void controller_go_deaf(struct controller *controller, bool deaf);
 void controller_set_cluster(struct controller *controller, const char *cluster_id);
 /* Records in Fetch responses fail their CRC. */
 void controller_damage(struct controller *controller, bool damages);
+void controller_set_other_voter(struct controller *controller, int32_t id);
 unsigned controller_fetch_count(struct controller *controller);
 
 #endif

@@ -316,6 +316,17 @@ static void a_foreign_controller_ends_a_start(void **state)
     assert_non_null(strstr(f->text, "another cluster"));
 }
 
+static void the_id_of_a_voter_is_refused(void **state)
+{
+    struct fixture *f = *state;
+
+    close_quorum(f);
+    controller_set_other_voter(&f->controller, NODE_ID);
+    open_quorum(f);
+    assert_int_not_equal(join(f), KAFKA_NONE);
+    assert_non_null(strstr(f->text, "node.id=7 is the id of a controller"));
+}
+
 static void a_damaged_batch_is_fetched_again(void **state)
 {
     struct fixture *f = *state;
@@ -673,6 +684,7 @@ int main(void)
         ROW(a_foreign_controller_does_not_end_a_joined_broker),
         ROW(a_foreign_controller_ends_a_start),
         ROW(a_damaged_batch_is_fetched_again),
+        ROW(the_id_of_a_voter_is_refused),
         ROW(a_refusal_says_what_helps),
         ROW(metadata_transactions_are_seen_whole_or_not_at_all),
         ROW(a_topic_that_is_made_again_is_deleted_before),

@@ -1,0 +1,25 @@
+#!/usr/bin/env python3
+"""What brokers do and say when something is wrong between them and their controller."""
+import http.client
+import os
+import re
+import shutil
+import signal
+import subprocess
+
+from nodes import Broker, Cluster, eventually
+from messages import MESSAGES, ask, decode, encode
+from penstock import BUILD, batch, run
+
+
+def the_id_of_a_controller_is_refused() -> None:
+    broker = Broker(cluster, 3001, ["initial.broker.registration.timeout.ms=600000"])
+    done = subprocess.run(broker.command(), capture_output=True, text=True, timeout=60)
+    assert done.returncode == 1 and "node.id=3001 is the id of a controller" in done.stderr, done.stderr
+
+
+with Cluster() as cluster:
+    controller = cluster.controllers[0]
+    for node_id in (1, 2):
+        cluster.add(node_id, ["penstock.http.listener=http://127.0.0.1:0", "default.replication.factor=2", "min.insync.replicas=2"]).start()
+    run(the_id_of_a_controller_is_refused)
