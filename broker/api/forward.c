@@ -132,7 +132,8 @@ static void send_envelope(struct forwarding *forwarding)
                                                 .body = &forwarding->envelope,
                                                 .timeout_ms = forwarding->timeout_ms,
                                                 .answered = envelope_answered};
-    peers_ask_controller(forwarding->call->env->peers, LINE_FORWARDED, &forwarding->request);
+    peers_ask_controller(forwarding->call->env->peers,
+                         forwarding->is_automatic ? LINE_AUTO_TOPICS : LINE_FORWARDED, &forwarding->request);
 }
 
 void forward_request(struct forwarding *forwarding)

@@ -20,6 +20,9 @@ struct forwarding {
     int16_t version;
     const void *body; /* a struct of the API's request schema */
     int64_t timeout_ms;
+    /* An automatic topic creation.  Its short timeout closes the connection, and whatever else was on that is
+     * sent a second time, so these have a connection of their own. */
+    bool is_automatic;
     /* Thread: the peers'.  KAFKA_NONE: `response` is a struct of the response schema, good during the call;
      * else the controller could not be asked.  UNSUPPORTED_VERSION: forward_close is all that helps. */
     void (*answered)(struct forwarding *forwarding, int16_t error, const void *response);

@@ -69,6 +69,7 @@ void wished_topics_create(struct call *call, const struct metadata_new_topic *to
                                            .version = CREATION_VERSION,
                                            .body = &wish->request,
                                            .timeout_ms = CREATION_TIMEOUT_MS,
+                                           .is_automatic = true,
                                            .answered = wished_topics_created};
     if (wish->request.topics_count > 0)
         forward_request(&wish->forwarding);

@@ -29,8 +29,8 @@ void peers_post(struct peers *peers, struct mail *mail);
 
 /* ---- a request ---- */
 
-enum controller_line { LINE_HEARTBEATS, LINE_PARTITIONS, LINE_FORWARDED, LINE_OTHERS };
-#define CONTROLLER_LINES 4
+enum controller_line { LINE_HEARTBEATS, LINE_PARTITIONS, LINE_FORWARDED, LINE_AUTO_TOPICS, LINE_OTHERS };
+#define CONTROLLER_LINES 5
 
 /* Embedded in a struct of its sender, which keeps it and `body` until `answered`. */
 struct peer_request {

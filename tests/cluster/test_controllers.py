@@ -18,8 +18,25 @@ def the_id_of_a_controller_is_refused() -> None:
     assert done.returncode == 1 and "node.id=3001 is the id of a controller" in done.stderr, done.stderr
 
 
+def a_pause_does_not_create_a_topic_twice() -> None:
+    """An automatic creation times out while an administrator's request waits for the controller."""
+    admin = cluster.brokers[1].client(60)
+    assert admin.create_topic("first", 1, [], 2)[0] == 0  # the connection to the controller is open now
+    controller.signal(signal.SIGSTOP)
+    try:
+        admin.send(int(MESSAGES["CreateTopicsRequest"].key), 4, encode("CreateTopicsRequest", 4, {
+            "timeoutMs": 60000, "topics": [{"name": "wanted", "numPartitions": 1, "replicationFactor": 1}]}))
+        ask(cluster.brokers[1].client(), "Metadata", 9, {"topics": [{"name": "automatic"}], "allowAutoTopicCreation": True})
+    finally:
+        controller.signal(signal.SIGCONT)
+    reader = admin.receive()[1]
+    result = decode("CreateTopicsResponse", 4, reader.data[reader.at:])["topics"][0]
+    assert result["errorCode"] == 0, result
+
+
 with Cluster() as cluster:
     controller = cluster.controllers[0]
     for node_id in (1, 2):
         cluster.add(node_id, ["penstock.http.listener=http://127.0.0.1:0", "default.replication.factor=2", "min.insync.replicas=2"]).start()
-    run(the_id_of_a_controller_is_refused)
+    run(the_id_of_a_controller_is_refused,
+        a_pause_does_not_create_a_topic_twice)
