@@ -151,12 +151,13 @@ static int run_daemon(struct broker_options *options, int argc, char **argv)
     struct broker *broker;
     enum pst_status status;
     int signals = open_signals();
-    bool served;
+    bool served, has_wrong_options;
 
     buf_init(&messages, MESSAGES_BYTES_MAX);
     raise_descriptor_limit();
     apply_logger(options);
     status = options_check(options, &messages);
+    has_wrong_options = status == PST_INVALID;
     if (status == PST_OK) {
         print_start_messages(&messages);
         buf_reset(&messages);
@@ -166,7 +167,7 @@ static int run_daemon(struct broker_options *options, int argc, char **argv)
         print_start_messages(&messages);
         fprintf(stderr, "penstockd: not started: %s\n", pst_status_text(status));
         buf_free(&messages);
-        return EXIT_FAILURE;
+        return has_wrong_options ? EXIT_USAGE : EXIT_FAILURE;
     }
     buf_free(&messages);
     broker_announce(broker);

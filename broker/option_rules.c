@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -107,6 +108,20 @@ static enum pst_status check_super_users(const struct broker_options *options, s
 
 /* ---- other addresses, directories, the kernel ---- */
 
+enum pst_status options_http_listener(const struct broker_options *options, struct listener_addresses *ret,
+                                      struct buf *reason)
+{
+    const char *text = options->http_listener;
+    enum pst_status status;
+    char *url;
+
+    if (asprintf(&url, "%s%s", strstr(text, "://") == NULL ? "http://" : "", text) < 0)
+        return PST_NOMEM;
+    status = listeners_parse(url, ret, reason);
+    free(url);
+    return status;
+}
+
 static enum pst_status check_http_listener(const struct broker_options *options, struct buf *reason)
 {
     struct str shown = options_piece(options, "penstock.http.listener", str_of(options->http_listener));
@@ -117,14 +132,14 @@ static enum pst_status check_http_listener(const struct broker_options *options,
     if (options->http_listener[0] == '\0')
         return PST_OK;
     buf_init(&fault, REASON_BYTES_MAX);
-    valid = listeners_parse(options->http_listener, &parsed, &fault) == PST_OK && parsed.count == 1 &&
+    valid = options_http_listener(options, &parsed, &fault) == PST_OK && parsed.count == 1 &&
             (strcmp(parsed.at[0].name, "HTTP") == 0 || strcmp(parsed.at[0].name, "HTTPS") == 0);
     buf_free(&fault);
     if (!valid)
-        buf_printf(
-            reason,
-            "penstock.http.listener: '%.*s': expected one address, http://HOST:PORT or https://HOST:PORT",
-            STR_FORMAT(shown));
+        buf_printf(reason,
+                   "penstock.http.listener: '%.*s': expected one address, HOST:PORT, http://HOST:PORT or "
+                   "https://HOST:PORT",
+                   STR_FORMAT(shown));
     return valid ? PST_OK : PST_INVALID;
 }
 

@@ -33,4 +33,10 @@ const struct option_order *options_find_contradiction(const struct broker_option
 void option_order_explain(const struct option_order *order, const struct broker_options *options,
                           struct buf *out);
 
+struct listener_addresses;
+/* Parses penstock.http.listener; a bare HOST:PORT means http://.  Outcomes as listeners_parse, and PST_NOMEM.
+ */
+MUST_CHECK enum pst_status options_http_listener(const struct broker_options *options,
+                                                 struct listener_addresses *ret, struct buf *reason);
+
 #endif

@@ -4,6 +4,7 @@
 #include "broker/admin/series.h"
 #include "broker/listeners.h"
 #include "broker/net/peer.h"
+#include "broker/option_rules.h"
 #include "broker/security/certificates.h"
 #include "common/logger.h"
 #include "common/tls.h"
@@ -438,7 +439,7 @@ static enum pst_status listen_http(struct http_server *server, struct buf *reaso
     struct listener_addresses parsed;
     struct listen_sockets sockets;
     const struct listener_address *at = &parsed.at[0];
-    enum pst_status status = listeners_parse(address, &parsed, reason);
+    enum pst_status status = options_http_listener(server->settings.options, &parsed, reason);
 
     if (status == PST_OK && strcmp(at->name, "HTTPS") == 0) {
         parsed.at[0].protocol = LISTENER_SSL;

@@ -4,7 +4,7 @@ from penstock import *
 
 
 def start(name):
-    broker = Broker(name, settings=["penstock.http.listener=http://127.0.0.1:0"]).start()
+    broker = Broker(name, settings=["penstock.http.listener=127.0.0.1:0"]).start()  # without a scheme: http
     text = wait_for(lambda: re.search(r" http.listening address=127.0.0.1:(\d+)", broker.text()), "the HTTP server")
     return broker, int(text.group(1))
 
@@ -183,11 +183,11 @@ def an_encrypted_server_has_its_own_certificate():
 
 def a_wrong_address_is_refused():
     broker, port = start("first")
-    for value, reason in (("127.0.0.1:1", "expected one address"), ("ftp://127.0.0.1:1", "expected one address"),
-                          ("http://127.0.0.1:%d" % port, "in use")):
+    for value, code, reason in (("127.0.0.1", 2, "expected one address"), ("ftp://127.0.0.1:1", 2, "expected one address"),
+                                ("http://127.0.0.1:%d" % port, 1, "in use")):
         other = Broker("other", settings=["penstock.http.listener=" + value])
         result = subprocess.run(other.command(), capture_output=True, text=True, timeout=60)
-        assert result.returncode == 1 and "error: penstock.http.listener: " in result.stderr, result.stderr
+        assert result.returncode == code and "error: penstock.http.listener: " in result.stderr, result.stderr
         assert reason in result.stderr, result.stderr
     broker.stop()
 
