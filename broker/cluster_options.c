@@ -3,6 +3,8 @@
 #include "broker/listeners.h"
 
 #include <inttypes.h>
+#include <strings.h>
+#include <unistd.h>
 
 #define SERVERS "controller.quorum.bootstrap.servers"
 #define VOTERS  "controller.quorum.voters"
@@ -90,6 +92,79 @@ static enum pst_status check_selector(const struct broker_options *options, stru
                           names[2]);
 }
 
+/* ---- a node that does not join: it may name no controller but itself ---- */
+
+static unsigned count_controllers(const char *list, struct str *ret_last)
+{
+    unsigned count = 0;
+    struct str one;
+
+    for (struct str rest = str_items(str_of(list)); str_next_item(&rest, &one);) {
+        if (one.length > 0) {
+            *ret_last = one;
+            count++;
+        }
+    }
+    return count;
+}
+
+static bool is_own_voter(const struct broker_options *options, struct str voter)
+{
+    const char *at = memchr(voter.at, '@', voter.length);
+    int64_t id;
+
+    return at != NULL && str_parse_i64(str_of_bytes(voter.at, (size_t)(at - voter.at)), &id) &&
+           id == options->node_id;
+}
+
+static bool listeners_name_host(const char *listeners, const char *host)
+{
+    struct listener_addresses parsed;
+    struct buf fault;
+    bool found = false;
+
+    buf_init(&fault, 4096);
+    if (listeners_parse(listeners, &parsed, &fault) == PST_OK) {
+        for (unsigned i = 0; i < parsed.count; i++)
+            found |= strcasecmp(parsed.at[i].host, host) == 0;
+    }
+    buf_free(&fault);
+    return found;
+}
+
+/* An address has no id: the node must have the controller's role, and the host must be one of its names. */
+static bool is_own_server(const struct broker_options *options, struct str server)
+{
+    struct controller_address address;
+    char machine[CONTROLLER_HOST_MAX] = "";
+
+    if (!str_list_has(str_of(options->process_roles), STR_LITERAL("controller")) ||
+        !read_controller(server, &address))
+        return false;
+    return listener_host_is_loopback(address.host) || listener_host_is_wildcard(address.host) ||
+           listeners_name_host(options->listeners, address.host) ||
+           listeners_name_host(options->advertised_listeners, address.host) ||
+           (gethostname(machine, sizeof machine - 1) == 0 && strcasecmp(machine, address.host) == 0);
+}
+
+static enum pst_status check_alone(const struct broker_options *options, struct buf *reason)
+{
+    bool has_voters = options->controller_quorum_voters[0] != '\0';
+    struct str last = str_null();
+    unsigned count = count_controllers(
+        has_voters ? options->controller_quorum_voters : options->controller_quorum_bootstrap_servers, &last);
+
+    if (count == 0 ||
+        (count == 1 && (has_voters ? is_own_voter(options, last) : is_own_server(options, last))))
+        return PST_OK;
+    return options_refuse(
+        options, has_voters ? VOTERS : SERVERS, reason,
+        "this names controllers other than this node, but penstockd cannot be a member of a controller "
+        "quorum and would start a separate cluster. To join these controllers, run them with Apache Kafka "
+        "and set process.roles=broker here, with a node.id that no controller has. For a single node, "
+        "delete this setting");
+}
+
 enum pst_status cluster_options_check(const struct broker_options *options, struct buf *reason)
 {
     struct controller_addresses controllers;
@@ -99,7 +174,7 @@ enum pst_status cluster_options_check(const struct broker_options *options, stru
     enum pst_status status;
 
     if (!options_join_cluster(options))
-        return PST_OK;
+        return check_alone(options, reason);
     if (options_controllers(options, &controllers, reason) != PST_OK ||
         check_selector(options, reason) != PST_OK)
         return PST_INVALID;

@@ -23,7 +23,8 @@ bool options_join_cluster(const struct broker_options *options);
  * appended to `reason`. */
 MUST_CHECK enum pst_status options_controllers(const struct broker_options *options,
                                                struct controller_addresses *ret, struct buf *reason);
-/* What cannot work in a cluster.  PST_INVALID, likewise. */
+/* What cannot work in a cluster, and named controllers that a single node would ignore.  PST_INVALID,
+ * likewise. */
 MUST_CHECK enum pst_status cluster_options_check(const struct broker_options *options, struct buf *reason);
 /* What is without effect. */
 void cluster_options_warn(const struct broker_options *options, struct buf *messages);

@@ -170,6 +170,14 @@ static void addresses_that_nobody_can_use_are_refused(void **state)
 static void a_cluster_is_joined_by_its_controllers(void **state)
 {
     static const struct row refused[] = {
+        {"process.roles=broker,controller\ncontroller.quorum.voters=1@a:1,2@b:1,3@c:1", "separate cluster"},
+        {"process.roles=broker,controller\nnode.id=2\ncontroller.quorum.voters=1@a:1", "separate cluster"},
+        {"process.roles=controller,broker\ncontroller.quorum.bootstrap.servers=localhost:1,localhost:2",
+         "separate cluster"},
+        {"process.roles=broker,controller\ncontroller.quorum.bootstrap.servers=other.invalid:1",
+         "separate cluster"},
+        {"controller.quorum.bootstrap.servers=localhost:9093", "set process.roles=broker"},
+        {"controller.quorum.voters=3001@a:1", "set process.roles=broker"},
         {"process.roles=broker\ncontroller.quorum.bootstrap.servers=host", "'host': expected HOST:PORT"},
         {"process.roles=broker\ncontroller.quorum.bootstrap.servers=host:70000", "expected HOST:PORT"},
         {"process.roles=broker\ncontroller.quorum.voters=host:9093", "'host:9093': expected ID@HOST:PORT"},
@@ -181,6 +189,10 @@ static void a_cluster_is_joined_by_its_controllers(void **state)
          "default.replication.factor=3",
          ""},
         {"process.roles=broker\ncontroller.quorum.voters=1@a:1,2@b:2", ""},
+        {"process.roles=broker,controller\nnode.id=2\ncontroller.quorum.voters=2@a:1,", ""},
+        {"process.roles=broker,controller\ncontroller.quorum.bootstrap.servers=kafka:9093\nadvertised."
+         "listeners=PLAINTEXT://kafka:9092",
+         ""},
         {"process.roles=broker", "this broker is a cluster of its own"},
     };
 
