@@ -4,6 +4,7 @@
 #include "broker/option_rules.h"
 #include "common/logger.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -90,6 +91,18 @@ static void warn_of_acls(const struct metadata_image *image)
                  count);
 }
 
+/* Controllers of Kafka 4.1 and later store their own value as the cluster's default when they are formatted.
+ */
+static void warn_of_lower_minimum(const struct broker_options *live, const struct broker_options *file)
+{
+    if (live->min_insync_replicas < file->min_insync_replicas)
+        LOG_WARN("options.overridden",
+                 "text=\"min.insync.replicas=%" PRId64
+                 " in this broker's settings has no effect: the cluster's metadata says %" PRId64
+                 ". Change that with: penstock configs set -n default min.insync.replicas=%" PRId64 "\"",
+                 file->min_insync_replicas, live->min_insync_replicas, file->min_insync_replicas);
+}
+
 void dynamic_options_apply(struct broker_options *live, const struct broker_options *file,
                            const struct metadata_image *image, int32_t node_id)
 {
@@ -123,6 +136,7 @@ void dynamic_options_apply(struct broker_options *live, const struct broker_opti
         LOG_ERROR("options.copy", "reason=\"out of memory\"");
     }
     options_free(&next);
+    warn_of_lower_minimum(live, file);
     if (file->authorizer_class_name[0] == '\0')
         warn_of_acls(image);
 }

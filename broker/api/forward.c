@@ -1,11 +1,14 @@
 #include "broker/api/forward.h"
 
 #include "broker/api/refusals.h"
+#include "broker/options.h"
 #include "common/bytes.h"
 #include "common/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/frame.h"
+
+#include "msg/create_topics.h"
 
 #include <arpa/inet.h>
 
@@ -170,6 +173,30 @@ static void answer_forwarded(struct forwarding *forwarding, int16_t error, const
         refuse_request(call, error);
 }
 
+/* The controller would fill in its own defaults, and never sees this broker's.  A value of 1 is left to it,
+ * because Kafka's sample files have that.  True: the request has changed. */
+static bool fill_topic_defaults(const struct broker_options *options,
+                                const struct create_topics_request *request)
+{
+    bool changed = false;
+
+    for (int32_t i = 0; i < request->topics_count; i++) {
+        struct create_topics_request_creatable_topic *topic = &request->topics[i];
+
+        if (topic->assignments_count > 0)
+            continue;
+        if (topic->replication_factor == -1 && options->default_replication_factor > 1) {
+            topic->replication_factor = (int16_t)options->default_replication_factor;
+            changed = true;
+        }
+        if (topic->num_partitions == -1 && options->num_partitions > 1) {
+            topic->num_partitions = (int32_t)options->num_partitions;
+            changed = true;
+        }
+    }
+    return changed;
+}
+
 void forward_call(struct call *call)
 {
     struct forwarding *forwarding = arena_alloc_zero(call->arena, sizeof *forwarding);
@@ -181,8 +208,13 @@ void forward_call(struct call *call)
     *forwarding = (struct forwarding){.call = call,
                                       .api_key = call->row->key,
                                       .version = call->version,
-                                      .frame = call->frame,
                                       .timeout_ms = FORWARD_TIMEOUT_MS,
                                       .answered = answer_forwarded};
+    if (call->row->key == API_CREATE_TOPICS && fill_topic_defaults(call->env->options, call->request)) {
+        forwarding->body = call->request;
+        forward_request(forwarding);
+        return;
+    }
+    forwarding->frame = call->frame;
     send_envelope(forwarding);
 }

@@ -10,7 +10,7 @@
 
 #include "msg/envelope.h"
 
-/* Sends the client's request as it came, and answers it. */
+/* Sends the client's request as it came, and answers it.  CreateTopics gets this broker's defaults first. */
 void forward_call(struct call *call);
 
 /* A request of our own making in the caller's name.  In the call's arena, as everything it points to. */

@@ -13,7 +13,8 @@ static const char help[] =
     "       penstock configs append|subtract (-t TOPIC | -n BROKER) KEY=VALUE...   (lists)\n"
     "\n"
     "  -t, --topic TOPIC        of a topic\n"
-    "  -n, --node ID            of a broker\n"
+    "  -n, --node ID            of a broker; -n default: the defaults of all brokers, which win over their "
+    "files\n"
     "  -a, --all                describe: also what has its default\n"
     "  -d, --docs               describe: with explanations\n"
     "      --validate-only      check, change nothing\n"
@@ -22,6 +23,7 @@ static const char help[] =
     "Examples:\n"
     "  penstock configs describe -t orders --all --docs\n"
     "  penstock configs set -t orders retention.ms=3600000 flush.messages=1\n"
+    "  penstock configs set -n default min.insync.replicas=1\n"
     "  penstock configs delete -t orders retention.ms\n";
 
 struct configs {
@@ -88,6 +90,17 @@ static bool is_named(const struct configs *configs, const char *name)
     return configs->cli.argc == 1;
 }
 
+static bool is_cluster_default(const struct configs *configs)
+{
+    return configs->node != NULL && strcmp(configs->node, "default") == 0;
+}
+
+/* For people. */
+static const char *resource_label(const struct configs *configs)
+{
+    return configs->topic != NULL ? configs->topic : configs->node;
+}
+
 /* False: complained.  A request to a broker that does not exist would wait for it. */
 static bool knows_node(const struct configs *configs)
 {
@@ -113,8 +126,9 @@ static bool knows_node(const struct configs *configs)
 
 static struct pst_resource resource_of(const struct configs *configs)
 {
-    return configs->topic != NULL ? (struct pst_resource){PST_RESOURCE_TOPIC, configs->topic}
-                                  : (struct pst_resource){PST_RESOURCE_BROKER, configs->node};
+    return configs->topic != NULL
+               ? (struct pst_resource){PST_RESOURCE_TOPIC, configs->topic}
+               : (struct pst_resource){PST_RESOURCE_BROKER, is_cluster_default(configs) ? "" : configs->node};
 }
 
 /* Connects.  CLI_OK, CLI_USAGE or CLI_FAILED. */
@@ -122,7 +136,10 @@ static int find_resource(struct configs *configs)
 {
     if ((configs->topic == NULL) == (configs->node == NULL))
         return cli_usage(&configs->cli, "whose? Give -t TOPIC or -n BROKER");
-    return cli_connect(&configs->cli) && (configs->node == NULL || knows_node(configs)) ? CLI_OK : CLI_FAILED;
+    return cli_connect(&configs->cli) &&
+                   (configs->node == NULL || is_cluster_default(configs) || knows_node(configs))
+               ? CLI_OK
+               : CLI_FAILED;
 }
 
 static int configs_describe(void *arg)
@@ -141,7 +158,7 @@ static int configs_describe(void *arg)
         return CLI_FAILED;
     }
     if (found->count == 0 || found->resources[0].code != 0) {
-        cli_complain(&configs->cli, "%s: %s", resource.name,
+        cli_complain(&configs->cli, "%s: %s", resource_label(configs),
                      found->count == 0 ? "no answer" : found->resources[0].text);
         code = CLI_FAILED;
     }
@@ -199,11 +216,11 @@ static int alter(struct configs *configs, int op)
         return CLI_FAILED;
     }
     if (all.outcome.code != 0) {
-        cli_complain_code(&configs->cli, all.outcome.code, all.outcome.text, "%s", resource.name);
+        cli_complain_code(&configs->cli, all.outcome.code, all.outcome.text, "%s", resource_label(configs));
         return CLI_FAILED;
     }
     cli_tell_done(&configs->cli, configs->validate_only ? "valid for" : "changed",
-                  configs->topic != NULL ? "topic" : "broker", resource.name);
+                  configs->topic != NULL ? "topic" : "broker", resource_label(configs));
     return CLI_OK;
 }
 
