@@ -14,6 +14,7 @@
 #include "broker/metadata/metadata.h"
 #include "broker/option_rules.h"
 #include "broker/quota/quotas.h"
+#include "broker/readiness.h"
 #include "broker/replica_moves.h"
 #include "broker/security/certificates.h"
 #include "broker/security/logins.h"
@@ -231,6 +232,7 @@ static enum pst_status start_parts(struct broker *broker, struct buf *messages)
         status = network_start(&broker->network);
     if (status != PST_OK)
         return status;
+    readiness_update(&broker->api, &broker->health);
     broker->health.state = HEALTH_SERVING;
     http_server_serve(broker->http, &broker->admin);
     return PST_OK;
@@ -390,6 +392,7 @@ int64_t broker_tick(struct broker *broker)
         broker_note_failed_dirs(broker);
         registry_tick(broker->api.registry);
     }
+    readiness_update(&broker->api, &broker->health);
     certificates_watch(broker->api.certificates, broker->api.workers, broker->log_env.clock);
     if (!log_manager_is_online(broker->api.logs))
         broker->health.state = HEALTH_FAILED;

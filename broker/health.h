@@ -5,6 +5,7 @@
 #define PENSTOCK_BROKER_HEALTH_H
 
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 enum health_state {
@@ -15,7 +16,16 @@ enum health_state {
     HEALTH_STOPPING,
 };
 
+enum health_membership {
+    MEMBERSHIP_FULL, /* or a single node */
+    MEMBERSHIP_CATCHING_UP,
+    MEMBERSHIP_FENCED,
+    MEMBERSHIP_UNREGISTERED,
+};
+
 struct health {
+    _Atomic int membership;         /* enum health_membership, while it serves */
+    bool was_in_sync;               /* since the start; private to readiness.c */
     _Atomic int state;              /* enum health_state */
     _Atomic int64_t verified_bytes; /* of a recovery */
     _Atomic int64_t total_bytes;

@@ -19,9 +19,17 @@ static void describe_recovery(const struct health *health, struct buf *to)
     buf_printf(to, "recovering, %d %%\n", total <= 0 ? 0 : (int)(100.0 * (double)verified / (double)total));
 }
 
+static const char *const memberships[] = {
+    [MEMBERSHIP_FULL] = "ok\n",
+    [MEMBERSHIP_CATCHING_UP] = "catching up: some replicas have not joined the ISR since the start\n",
+    [MEMBERSHIP_FENCED] = "fenced by the controllers\n",
+    [MEMBERSHIP_UNREGISTERED] = "unregistered, or replaced by another broker with this node.id\n",
+};
+
 void answer_health(struct http_call *call)
 {
     int state = call->health->state;
+    int membership = call->health->membership;
 
     switch ((enum health_state)state) {
     case HEALTH_STARTING:
@@ -31,7 +39,7 @@ void answer_health(struct http_call *call)
         describe_recovery(call->health, &call->answer);
         break;
     case HEALTH_SERVING:
-        buf_append_text(&call->answer, "ok\n");
+        buf_append_text(&call->answer, memberships[membership]);
         break;
     case HEALTH_FAILED:
         buf_append_text(&call->answer, "every log directory has failed\n");
@@ -40,5 +48,5 @@ void answer_health(struct http_call *call)
         buf_append_text(&call->answer, "stopping\n");
         break;
     }
-    http_respond(call, state == HEALTH_SERVING ? 200 : 503, PLAIN_TEXT);
+    http_respond(call, state == HEALTH_SERVING && membership == MEMBERSHIP_FULL ? 200 : 503, PLAIN_TEXT);
 }

@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import signal
+import socket
 import subprocess
 
 from nodes import Broker, Cluster, eventually
@@ -60,6 +61,43 @@ def an_overridden_minimum_is_reported_with_a_command_that_works() -> None:
     eventually(lambda: "min.insync.replicas=2 " in cli("configs", "describe", "-n", "default")[1])
 
 
+def get(broker: Broker, path: str) -> tuple[int, str]:
+    port = int(re.findall(r" http.listening address=127.0.0.1:(\d+)", broker.text())[-1])
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
+    connection.request("GET", path)
+    response = connection.getresponse()
+    return response.status, response.read().decode()
+
+
+def a_broker_is_ready_once_it_is_in_sync() -> None:
+    """Broker 1 stays the leader while broker 2 cannot reach it: it advertises a port where nothing accepts."""
+    leader, follower = cluster.brokers[1], cluster.brokers[2]
+    follower.stop()
+    leader.stop()
+    with socket.socket() as nobody:
+        nobody.bind(("127.0.0.1", 0))
+        leader.settings.append("advertised.listeners=PLAINTEXT://127.0.0.1:%d" % nobody.getsockname()[1])
+        leader.start()
+        eventually(lambda: get(leader, "/health/ready")[0] == 200)  # although the partitions of broker 2 alone have no leader
+        follower.start()
+        status, text = get(follower, "/health/ready")
+        assert status == 503 and "catching up" in text, (status, text)
+        assert get(follower, "/health/live")[0] == 200
+        leader.stop()
+    leader.settings.pop()
+    leader.start()
+    eventually(lambda: get(follower, "/health/ready")[0] == get(leader, "/health/ready")[0] == 200)
+    assert len(eventually(lambda: partition("plain"))["isrNodes"]) == 2
+
+
+def an_unregistered_broker_is_not_ready() -> None:
+    third = cluster.add(3, ["penstock.http.listener=http://127.0.0.1:0"]).start()
+    assert get(third, "/health/ready")[0] == 200
+    assert ask(cluster.brokers[1].client(), "UnregisterBroker", 0, {"brokerId": 3})["errorCode"] == 0
+    eventually(lambda: get(third, "/health/ready") == (503, "unregistered, or replaced by another broker with this node.id\n"))
+    third.kill()
+
+
 with Cluster() as cluster:
     controller = cluster.controllers[0]
     for node_id in (1, 2):
@@ -67,4 +105,6 @@ with Cluster() as cluster:
     run(the_id_of_a_controller_is_refused,
         a_pause_does_not_create_a_topic_twice,
         the_default_replication_factor_of_the_broker_counts,
-        an_overridden_minimum_is_reported_with_a_command_that_works)
+        an_overridden_minimum_is_reported_with_a_command_that_works,
+        a_broker_is_ready_once_it_is_in_sync,
+        an_unregistered_broker_is_not_ready)
