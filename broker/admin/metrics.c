@@ -6,6 +6,7 @@
 #include "broker/admin/metrics_dirs.h"
 #include "broker/admin/metrics_groups.h"
 #include "broker/admin/metrics_partitions.h"
+#include "broker/admin/metrics_quorum.h"
 #include "broker/admin/metrics_replicas.h"
 #include "broker/admin/search.h"
 #include "broker/admin/series.h"
@@ -281,6 +282,7 @@ void answer_metrics(struct http_call *call)
         metrics_write_partitions(partitions, to);
     }
     metrics_write_replicas(admin->api, to);
+    metrics_write_quorum(admin->api->metadata, to);
     if (groups != NULL)
         metrics_write_groups(groups, to);
     write_transactions(admin, to);

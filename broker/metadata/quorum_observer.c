@@ -9,6 +9,7 @@
 #include "msg/fetch_snapshot.h"
 
 #include <inttypes.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -39,6 +40,8 @@ struct observer {
     struct timer timer;
     int64_t silent_since_us; /* 0: not silent */
     int64_t complained_us;
+    _Atomic int64_t heard_us; /* these two are for other threads */
+    _Atomic int64_t high_watermark;
 
     struct peer_request request; /* one at a time */
     struct tail_question question;
@@ -167,6 +170,8 @@ static void note_leading(struct observer *observer)
     struct quorum_tail *tail = &observer->tail;
 
     observer->silent_since_us = 0;
+    observer->heard_us = observer_now_us(observer);
+    observer->high_watermark = tail->high_watermark;
     if (observer->leads)
         return;
     observer->leads = true;
@@ -435,6 +440,7 @@ enum pst_status observer_start(const struct observer_settings *settings, struct 
     if (observer == NULL)
         return PST_NOMEM;
     observer->settings = *settings;
+    observer->heard_us = observer_now_us(observer);
     quorum_tail_init(&observer->tail, from);
     timer_init(&observer->timer, on_observer_timer);
     status = options_controllers(settings->options, &observer->bootstrap, messages);
@@ -451,6 +457,13 @@ enum pst_status observer_start(const struct observer_settings *settings, struct 
     }
     *ret = observer;
     return PST_OK;
+}
+
+struct observer_progress observer_get_progress(const struct observer *observer)
+{
+    int64_t heard_us = observer->heard_us;
+
+    return (struct observer_progress){observer_now_us(observer) - heard_us, observer->high_watermark};
 }
 
 void observer_free(struct observer *observer)

@@ -33,6 +33,14 @@ struct observer_settings {
 /* Reads on from behind `from`.  PST_INVALID: a setting; PST_NOMEM.  `messages` says why. */
 MUST_CHECK enum pst_status observer_start(const struct observer_settings *settings, struct snapshot_id from,
                                           struct observer **ret, struct buf *messages);
+
+struct observer_progress {
+    int64_t silence_us;     /* since the last usable response of an active controller, or the start */
+    int64_t high_watermark; /* as that response had it */
+};
+/* Any thread. */
+struct observer_progress observer_get_progress(const struct observer *observer);
+
 /* After peers_stop.  NULL is fine. */
 void observer_free(struct observer *observer);
 

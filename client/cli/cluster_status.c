@@ -1,11 +1,14 @@
 #include "client/cli/cluster_status.h"
 
+#include "protocol/error_codes.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define MIN_IN_SYNC   "min.insync.replicas"
 #define SILENT_MS     10000 /* a controller that has not fetched for so long */
+#define QUORUM_MS     10000 /* several elections long */
 #define NAMED_MAX     10u   /* partitions with a problem, of each kind, for people */
 #define CONFIG_TOPICS 1000u /* asked about at once */
 
@@ -40,6 +43,7 @@ struct status {
     int32_t *minimum; /* min.insync.replicas by topic; 1 where nobody has to know */
     uint64_t partitions;
     uint64_t counts[PROBLEM_COUNT];
+    bool has_no_quorum; /* no active controller has responded */
     unsigned silent_controllers;
     unsigned missing_brokers;
 };
@@ -304,6 +308,10 @@ static void tell_controllers(struct status *status)
     const struct pst_quorum *quorum = status->quorum;
     int64_t now_ms = quorum == NULL ? -1 : quorum_now_ms(quorum);
 
+    if (status->has_no_quorum)
+        puts(status->cli->json
+                 ? "{\"quorum\":\"unavailable\"}"
+                 : "controllers  NONE ACTIVE  no broker can fail over; start a majority of them");
     for (size_t i = 0; quorum != NULL && i < quorum->voter_count; i++) {
         const struct pst_quorum_node *node = &quorum->voters[i];
         bool active = node->id == quorum->leader;
@@ -334,11 +342,27 @@ static int tell_status(struct status *status)
         tell_problem(status, problem);
         wrong += problem == REASSIGNED ? 0 : status->counts[problem];
     }
-    wrong += status->silent_controllers;
+    wrong += status->silent_controllers + status->has_no_quorum;
     if (!status->cli->json)
         printf("%s: %zu topics, %" PRIu64 " partitions\n", wrong == 0 ? "all is well" : "not all is well",
                status->topics->count, status->partitions);
     return wrong == 0 ? CLI_OK : CLI_FAILED;
+}
+
+/* The rest can be said without them.  A refusal is a response, so it does not mean that the quorum is lost.
+ */
+static void ask_controllers(struct status *status)
+{
+    struct cli *cli = status->cli;
+    struct pst_error error;
+
+    if (pst_describe_quorum(cli->client, QUORUM_MS, &status->quorum, &error) != 0) {
+        cli_complain_error(cli, "controllers", &error);
+        status->has_no_quorum =
+            error.code != KAFKA_CLUSTER_AUTHORIZATION_FAILED && error.code != PST_ERR_UNSUPPORTED;
+    } else if (pst_list_reassignments(cli->client, CLI_TIMEOUT_MS, &status->reassignments, &error) != 0) {
+        cli_complain_error(cli, "reassignments", &error);
+    }
 }
 
 int cluster_status(struct cli *cli)
@@ -353,10 +377,7 @@ int cluster_status(struct cli *cli)
         pst_describe_topics(cli->client, NULL, 0, CLI_TIMEOUT_MS, &status.topics, &error) != 0) {
         cli_complain_error(cli, "status", &error);
     } else {
-        if (pst_describe_quorum(cli->client, CLI_TIMEOUT_MS, &status.quorum, &error) != 0)
-            cli_complain_error(cli, "controllers", &error); /* the rest can be said all the same */
-        else if (pst_list_reassignments(cli->client, CLI_TIMEOUT_MS, &status.reassignments, &error) != 0)
-            cli_complain_error(cli, "reassignments", &error);
+        ask_controllers(&status);
         if (!count_brokers(&status))
             cli_complain(cli, "out of memory");
         else if (find_minimums(&status))

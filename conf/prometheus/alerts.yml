@@ -157,6 +157,20 @@ groups:
         annotations:
           summary: "{{ $value }} partitions that {{ $labels.instance }} leads lack a replica"
           action: A broker is down, or cannot follow; the log of the follower says why.
+      - alert: PenstockNoController
+        expr: penstock_controller_silence_seconds > 30
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} hears from no active controller"
+          action: No broker can fail over until a majority of the controllers runs and is reachable. The broker's log (metadata.no_controller) says why.
+      - alert: PenstockMetadataStale
+        expr: penstock_metadata_lag_records > 100
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} falls behind the cluster's metadata"
+          action: The broker acts on old leaders, settings and permissions. Look for a slow disk in its log.
       - alert: PenstockBrokerMissing
         expr: max(penstock_brokers{state="fenced"}) > 0
         for: 5m

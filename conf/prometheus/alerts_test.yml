@@ -160,3 +160,29 @@ tests:
             exp_annotations:
               summary: Controllers refuse what again says of replicas in sync
               action: The logs of the active controller and of this broker say why.
+
+  - interval: 1m
+    input_series: # an election or a burst of metadata is over soon; a lost quorum and a stuck broker stay
+      - series: 'penstock_controller_silence_seconds{instance="election"}'
+        values: 0x9 40 0x10
+      - series: 'penstock_controller_silence_seconds{instance="lost"}'
+        values: 0+60x20
+      - series: 'penstock_metadata_lag_records{instance="burst"}'
+        values: 0x9 5000 0x10
+      - series: 'penstock_metadata_lag_records{instance="stuck"}'
+        values: 0+120x20
+    alert_rule_test:
+      - alertname: PenstockNoController
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: page, instance: lost}
+            exp_annotations:
+              summary: lost hears from no active controller
+              action: No broker can fail over until a majority of the controllers runs and is reachable. The broker's log (metadata.no_controller) says why.
+      - alertname: PenstockMetadataStale
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: page, instance: stuck}
+            exp_annotations:
+              summary: stuck falls behind the cluster's metadata
+              action: The broker acts on old leaders, settings and permissions. Look for a slow disk in its log.

@@ -98,6 +98,22 @@ def an_unregistered_broker_is_not_ready() -> None:
     third.kill()
 
 
+def silence(broker: Broker) -> float:
+    return float(re.search(r"^penstock_controller_silence_seconds (\S+)$", get(broker, "/metrics")[1], re.M).group(1))
+
+
+def a_lost_quorum_shows_in_status_and_metrics() -> None:
+    broker = cluster.brokers[1]
+    eventually(lambda: "\nall is well" in cli("cluster", "status")[1] and silence(broker) < 2)
+    eventually(lambda: "\npenstock_metadata_lag_records 0\n" in get(broker, "/metrics")[1])
+    leader = cluster.brokers[partition("plain")["leaderId"]]
+    controller.kill()
+    code, text = cli("cluster", "status")
+    assert code == 1 and "NONE ACTIVE" in text and "not all is well" in text, text
+    eventually(lambda: silence(broker) > 5)
+    assert get(broker, "/health/ready")[0] == 200 and leader.client().produce("plain", batch([b"x"]))[0] == 0
+
+
 with Cluster() as cluster:
     controller = cluster.controllers[0]
     for node_id in (1, 2):
@@ -107,4 +123,5 @@ with Cluster() as cluster:
         the_default_replication_factor_of_the_broker_counts,
         an_overridden_minimum_is_reported_with_a_command_that_works,
         a_broker_is_ready_once_it_is_in_sync,
-        an_unregistered_broker_is_not_ready)
+        an_unregistered_broker_is_not_ready,
+        a_lost_quorum_shows_in_status_and_metrics)

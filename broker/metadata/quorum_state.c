@@ -1,0 +1,15 @@
+#include "broker/metadata/quorum_state.h"
+
+#include "broker/metadata/md_quorum.h"
+
+struct quorum_state quorum_state_of(struct metadata *md)
+{
+    struct observer_progress progress;
+    int64_t lag;
+
+    if (metadata_is_alone(md))
+        return (struct quorum_state){0};
+    progress = observer_get_progress(md_quorum_of(md)->observer);
+    lag = progress.high_watermark - 1 - metadata_seen_offset(md);
+    return (struct quorum_state){.silence_us = progress.silence_us, .lag_records = lag > 0 ? lag : 0};
+}
