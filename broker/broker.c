@@ -12,6 +12,7 @@
 #include "broker/log/log_manager.h"
 #include "broker/log/open_files.h"
 #include "broker/metadata/metadata.h"
+#include "broker/metadata/quorum_state.h"
 #include "broker/option_rules.h"
 #include "broker/quota/quotas.h"
 #include "broker/readiness.h"
@@ -439,9 +440,7 @@ const char *broker_failure(const struct broker *broker)
 {
     if (!log_manager_is_online(broker->api.logs))
         return "every log directory has failed; the next start checks them";
-    if (!metadata_is_alone(broker->api.metadata) && metadata_is_offline(broker->api.metadata))
-        return "the cluster has something that this version does not know; see the lines above";
-    return NULL;
+    return quorum_failure(broker->api.metadata);
 }
 
 uint16_t broker_port(const struct broker *broker)

@@ -13,3 +13,8 @@ struct quorum_state quorum_state_of(struct metadata *md)
     lag = progress.high_watermark - 1 - metadata_seen_offset(md);
     return (struct quorum_state){.silence_us = progress.silence_us, .lag_records = lag > 0 ? lag : 0};
 }
+
+const char *quorum_failure(struct metadata *md)
+{
+    return !metadata_is_alone(md) && metadata_is_offline(md) ? md_quorum_of(md)->text : NULL;
+}

@@ -13,5 +13,8 @@ struct quorum_state {
 
 /* All zero for a single node. */
 struct quorum_state quorum_state_of(struct metadata *md);
+/* Why the broker cannot follow its controllers any more; lives as long as `md`.  NULL: it can, or it has
+ * none. */
+const char *quorum_failure(struct metadata *md);
 
 #endif

@@ -180,7 +180,9 @@ static enum tail_advice cut(struct quorum_tail *tail, int32_t epoch, int64_t end
         return TAIL_GO_ON;
     snprintf(tail->text, sizeof tail->text,
              "the controllers have lost metadata that was committed: their log has epoch %" PRId32
-             " up to offset %" PRId64 ", this broker has read up to %" PRId64,
+             " up to offset %" PRId64 ", this broker has read up to %" PRId64
+             ". A controller was formatted anew or restored from an old backup. Restore the controllers' "
+             "newest metadata log before you start this broker again",
              epoch, end_offset, tail->committed.offset);
     return TAIL_DIVERGED;
 }
@@ -198,8 +200,14 @@ static enum tail_advice take_error(struct quorum_tail *tail, int16_t error)
         return TAIL_FAULT;
     case KAFKA_FENCED_LEADER_EPOCH: /* ours is old */
     case KAFKA_NOT_LEADER_OR_FOLLOWER:
-    case KAFKA_UNKNOWN_LEADER_EPOCH: /* it has not heard of it yet */
         return tail->leader_host[0] != '\0' ? TAIL_MOVE : TAIL_TRY_NEXT;
+    case KAFKA_UNKNOWN_LEADER_EPOCH: /* going to the leader at once could be going to the same controller */
+        snprintf(tail->text, sizeof tail->text,
+                 "the controller does not know epoch %" PRId32
+                 ", which this broker has seen. If this lasts, the "
+                 "controllers have lost metadata that was committed: restore their newest metadata log",
+                 tail->leader_epoch);
+        return TAIL_TRY_NEXT;
     default:
         return TAIL_TRY_NEXT;
     }

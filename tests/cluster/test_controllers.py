@@ -114,6 +114,16 @@ def a_lost_quorum_shows_in_status_and_metrics() -> None:
     assert get(broker, "/health/ready")[0] == 200 and leader.client().produce("plain", batch([b"x"]))[0] == 0
 
 
+def a_controller_without_its_log_is_named_as_the_cause() -> None:
+    shutil.rmtree(os.path.join(controller.folder, "data"))
+    controller.format(cluster.features)
+    controller.start()
+    broker = cluster.brokers[1]
+    assert broker.process.wait(120) == 1
+    (line,) = (line for line in broker.text().splitlines() if " daemon.failed " in line)
+    assert "lost metadata that was committed" in line and "Restore" in line, line
+
+
 with Cluster() as cluster:
     controller = cluster.controllers[0]
     for node_id in (1, 2):
@@ -124,4 +134,5 @@ with Cluster() as cluster:
         an_overridden_minimum_is_reported_with_a_command_that_works,
         a_broker_is_ready_once_it_is_in_sync,
         an_unregistered_broker_is_not_ready,
-        a_lost_quorum_shows_in_status_and_metrics)
+        a_lost_quorum_shows_in_status_and_metrics,
+        a_controller_without_its_log_is_named_as_the_cause)

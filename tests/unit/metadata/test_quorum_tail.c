@@ -272,6 +272,9 @@ static void the_leader_is_found_by_what_others_say(void **state)
     f->part.current_leader.leader_epoch = 4;
     assert_int_equal(take(f), TAIL_MOVE);
     assert_int_equal(f->tail.leader_id, 7);
+    f->part.error_code = KAFKA_UNKNOWN_LEADER_EPOCH; /* it may be the former leader, with an empty log */
+    assert_int_equal(take(f), TAIL_TRY_NEXT);
+    assert_non_null(strstr(f->tail.text, "lost metadata"));
 }
 
 int main(void)
