@@ -19,6 +19,7 @@
 #include "broker/replica_moves.h"
 #include "broker/security/certificates.h"
 #include "broker/security/logins.h"
+#include "broker/tiered_storage.h"
 #include "broker/topic/registry.h"
 #include "broker/txn/txn_ask.h"
 #include "common/logger.h"
@@ -128,6 +129,8 @@ static enum pst_status open_logs(struct broker *broker, struct buf *messages)
     enum pst_status status = split_dirs(options, &dirs, messages);
 
     bound_open_files();
+    if (status == PST_OK)
+        status = tiered_storage_check_dirs(dirs.at, dirs.count, messages);
     if (status == PST_OK) {
         settings.dirs = dirs.at;
         settings.dir_count = dirs.count;

@@ -6,6 +6,7 @@
 #include "broker/replica_marks.h"
 #include "broker/replica_moves.h"
 #include "broker/replication/fetchers.h"
+#include "broker/tiered_storage.h"
 #include "broker/topic/registry.h"
 #include "broker/topic/topic_config.h"
 #include "common/bug.h"
@@ -238,7 +239,8 @@ static unsigned add_range(struct replicas *replicas, const struct metadata_image
             continue;
         if (added++ == 0) {
             resolve_topic(replicas, image, name, &config, &min_in_sync);
-            open_missing_logs(replicas, topic, range, before, &config, replicas->serving);
+            if (!tiered_storage_refuses(image, name))
+                open_missing_logs(replicas, topic, range, before, &config, replicas->serving);
         }
         add_replica(replicas, image, topic, i, min_in_sync, log_manager_find(replicas->env->logs, name, i),
                     replicas->serving);
@@ -348,6 +350,8 @@ static bool open_missing_of(void *arg, const struct metadata_topic *topic)
     struct log_config config;
     int32_t min_in_sync;
 
+    if (tiered_storage_is_enabled(loading->image, name))
+        return true;
     resolve_topic(replicas, loading->image, name, &config, &min_in_sync);
     open_missing_logs(replicas, topic, (struct part_range){0, topic->partition_count}, NULL, &config, false);
     for (int32_t i = 0; i < topic->partition_count; i++) {
@@ -471,10 +475,13 @@ static void reconfigure_topic(struct replicas *replicas, const struct metadata_i
     const struct metadata_topic *topic = metadata_topic_find(image, name);
     struct reconfiguring r = {replicas, image};
     struct partition *partition;
+    bool is_tiered = false;
 
     for (int32_t i = 0; topic != NULL && i < topic->partition_count; i++) {
         if (registry_find_by_id(replicas->env->registry, &topic->id, i, &partition) != PST_OK)
             continue;
+        if (!is_tiered && partition_log(partition) != NULL) /* an open log has all its records, and goes on */
+            is_tiered = tiered_storage_refuses(image, name);
         reconfigure_partition(partition, &r);
         partition_unref(partition);
     }
@@ -552,6 +559,8 @@ static enum log_resolution resolve_log(void *arg, const struct log_identity *ide
         loading->stray_count++;
         return LOG_STRAY;
     }
+    if (tiered_storage_is_enabled(loading->image, identity->topic))
+        return LOG_UNKNOWN;
     if (topic != loading->topic)
         resolve_topic(loading->replicas, loading->image, identity->topic, &loading->config, &min_in_sync);
     loading->topic = topic;
