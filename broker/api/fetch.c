@@ -7,8 +7,10 @@
 #include "broker/api/leader_hints.h"
 #include "broker/api/partition_reader.h"
 #include "broker/api/session.h"
+#include "broker/log/repair.h"
 #include "broker/options.h"
 #include "broker/replication/limits.h"
+#include "broker/replication/repairs.h"
 #include "protocol/error_codes.h"
 
 #include "msg/fetch.h"
@@ -47,8 +49,9 @@ struct fetch {
     struct fetch_part *first; /* in the order to serve them */
     struct fetch_part *last;
     unsigned part_count;
-    bool refused;       /* a replica that may not be one */
-    bool out_of_memory; /* something was not looked at */
+    bool is_from_broker; /* a follower or a repair, with CLUSTER_ACTION */
+    bool refused;        /* a replica that may not be one */
+    bool out_of_memory;  /* something was not looked at */
     struct partition_reader reader;
     struct leader_hints hints;
     struct str rack;      /* the consumer's; "": it has said none */
@@ -288,6 +291,41 @@ static void take_slice(struct log_slice *from, struct response_slice *to)
     from->segment = NULL;
 }
 
+/* Records leave by sendfile, so only their reader can see a wrong CRC.  It then fetches the same offset
+ * again. The table has a hash of what each connection got last of each partition; a collision costs one
+ * check, or delays one. */
+static bool is_repeated_fetch(const struct fetch_part *part)
+{
+    enum { SLOT_BITS = 14 };
+    static _Atomic uint32_t last_sent[1 << SLOT_BITS];
+    const uint64_t odd = UINT64_C(0x9e3779b97f4a7c15);
+    uint64_t reader =
+        ((uintptr_t)part->fetch->call->session * odd + (uintptr_t)part->reading.partition) * odd;
+    _Atomic uint32_t *slot = &last_sent[reader >> (64 - SLOT_BITS)];
+    uint32_t sent = (uint32_t)((reader + (uint64_t)part->want->offset) * odd >> 32);
+    bool is_repeated = atomic_load_explicit(slot, memory_order_relaxed) == sent;
+
+    atomic_store_explicit(slot, sent, memory_order_relaxed);
+    return is_repeated;
+}
+
+/* Has the first batch verified if its reader seems to be stuck there, or has found its own copy damaged. */
+static void check_if_doubted(const struct fetch_part *part)
+{
+    const struct fetch *fetch = part->fetch;
+    unsigned visit;
+    struct log *log;
+
+    if (fetch->call->env->peers == NULL ||
+        !((fetch->is_from_broker && fetch->replica_id == REPAIR_REPLICA_ID) || is_repeated_fetch(part)))
+        return;
+    log = partition_enter(part->reading.partition, &visit);
+    if (log == NULL)
+        return;
+    log_suspect(log, part->want->offset, false);
+    partition_leave(part->reading.partition, visit);
+}
+
 static bool fill_fetch_partition(struct fetch_part *part, struct fetch_response_partition_data *data,
                                  struct response_slice *slices, unsigned *slice_count)
 {
@@ -311,6 +349,7 @@ static bool fill_fetch_partition(struct fetch_part *part, struct fetch_response_
     if (read->fetch.slice.length_bytes > 0) {
         struct response_slice *slice = &slices[(*slice_count)++];
 
+        check_if_doubted(part);
         take_slice(&read->fetch.slice, slice);
         data->records = (struct wire_records){NULL, slice->length_bytes, slice};
         if (part->fetch->replica_id >= 0)
@@ -489,7 +528,7 @@ static void reading_done(struct partition_reader *reader)
 
 static bool add_fetch_parts(struct fetch *fetch, const struct fetch_want *wants, unsigned count)
 {
-    enum acl_operation operation = fetch->replica_id >= 0 ? ACL_NOTHING : ACL_READ;
+    enum acl_operation operation = fetch->is_from_broker ? ACL_NOTHING : ACL_READ;
     struct fetch_part *parts = arena_array(fetch->call->arena, count, sizeof *parts);
 
     if (parts == NULL)
@@ -587,10 +626,12 @@ void api_handle_fetch(struct call *call)
     fetch->hints.call = call;
     fetch->replica_id = fetch_replica_id(request, call->version);
     fetch->broker_epoch = request->replica_state.replica_epoch;
-    fetch->refused = fetch->replica_id >= 0 &&
-                     call_authorize(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME) != KAFKA_NONE;
-    fetch->context.is_privileged = fetch->replica_id >= 0 && !fetch->refused;
-    if (fetch->context.is_privileged) { /* client quotas do not apply between brokers */
+    fetch->is_from_broker =
+        (fetch->replica_id >= 0 || fetch->replica_id == REPAIR_REPLICA_ID) &&
+        call_authorize(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME) == KAFKA_NONE;
+    fetch->refused = fetch->replica_id >= 0 && !fetch->is_from_broker;
+    fetch->context.is_privileged = fetch->replica_id >= 0 && fetch->is_from_broker;
+    if (fetch->is_from_broker) { /* client quotas do not apply between brokers */
         quota_client_unref(call->throttle.client);
         call->throttle.client = NULL;
     }

@@ -1,6 +1,6 @@
 #include "broker/coordinator/loader.h"
 
-#include "broker/log/log.h"
+#include "broker/log/repair.h"
 #include "protocol/record_batch.h"
 
 #include <errno.h>
@@ -44,8 +44,13 @@ static enum pst_status replay_bytes(struct loading *loading)
         struct record_batch_info info;
         enum pst_status status = record_batch_read_header(left.at, left.length, &info);
 
-        if (status != PST_OK || info.size_bytes > left.length)
+        if (status != PST_OK || info.size_bytes > left.length) {
+            log_suspect(loading->log, loading->offset, true);
             return PST_CORRUPT;
+        }
+        if (!record_batch_crc_fits(left.at, info.size_bytes) &&
+            log_suspect(loading->log, loading->offset, true))
+            return PST_CORRUPT; /* the load is tried again, and succeeds after the repair */
         status = replay_shard_batch(loading, (const uint8_t *)left.at, &info);
         if (status != PST_OK)
             return status;

@@ -2,6 +2,7 @@
 
 #include "broker/log/compaction.h"
 #include "broker/log/log_manager_internal.h"
+#include "broker/log/repair.h"
 #include "common/logger.h"
 #include "common/pace.h"
 
@@ -116,6 +117,8 @@ static struct manager_log *choose(struct cleaner *cleaner, struct log_dirt *ret_
         bool free_now;
 
         pthread_mutex_lock(&manager->mutex);
+        if (entry->uncleanable && log_take_repaired(entry->log))
+            entry->uncleanable = false;
         free_now = !entry->cleaning && !entry->uncleanable;
         pthread_mutex_unlock(&manager->mutex);
         if (free_now && look_at_dirt(cleaner, entry, &dirt)) {

@@ -2,6 +2,7 @@
 
 #include "broker/log/batch_filter.h"
 #include "broker/log/log_internal.h"
+#include "broker/log/repair.h"
 #include "broker/log/retention.h"
 #include "broker/log/segment_reader.h"
 #include "broker/log/swap.h"
@@ -230,6 +231,8 @@ static enum pst_status next_batch(struct round *round, struct record_batch_info 
     if (log_compaction_stopped(round->log))
         return PST_AGAIN;
     status = segment_reader_next(&round->reader, info, bytes);
+    if (status == PST_CORRUPT)
+        log_suspect(round->log, round->reader.segment->base_offset, true);
     if (status != PST_OK)
         return status == PST_EOF ? status : explain_compaction(round, status);
     round->result->bytes_read += info->size_bytes;

@@ -95,9 +95,11 @@ struct log {
     _Atomic bool active_closed;         /* the file of the active segment may be; writer: under append_lock */
     _Atomic bool mapped; /* the last batch was copied into the window; writer: under append_lock */
     _Atomic bool offline;
-    _Atomic bool paused;   /* takes no appends for some milliseconds; writer: under append_lock */
-    _Atomic bool cutting;  /* the same, for a truncation */
-    _Atomic unsigned cuts; /* truncations so far: a long reader may have read what is gone */
+    _Atomic bool paused;        /* takes no appends for some milliseconds; writer: under append_lock */
+    _Atomic bool cutting;       /* the same, for a truncation */
+    _Atomic unsigned cuts;      /* truncations so far: a long reader may have read what is gone */
+    _Atomic uint64_t suspicion; /* of damage, encoded by repair.c; 0: none */
+    _Atomic bool repaired;      /* since log_take_repaired */
     _Atomic bool deleted;
     _Atomic bool stopping; /* closed or deleted soon: long work ends early */
 

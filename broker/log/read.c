@@ -3,6 +3,7 @@
 #include "broker/log/log_dir.h"
 #include "broker/log/log_fetch.h"
 #include "broker/log/log_internal.h"
+#include "broker/log/repair.h"
 #include "common/logger.h"
 #include "protocol/record_batch.h"
 
@@ -179,6 +180,8 @@ static enum pst_status read_log_slice(struct log *log, int64_t offset, struct lo
     int64_t bound;
     enum pst_status status = find_read_place(log, offset, fetch->end_offset, &place);
 
+    if (status == PST_CORRUPT)
+        log_suspect(log, offset, true);
     if (status != PST_OK)
         return status;
     position = place.position;
@@ -210,6 +213,8 @@ static enum pst_status read_log_slice(struct log *log, int64_t offset, struct lo
     return PST_OK;
 
 done:
+    if (status == PST_CORRUPT)
+        log_suspect(log, offset, true);
     segment_unref(place.segment);
     return status;
 }
@@ -331,6 +336,7 @@ static void note_missing(struct log *log, struct segment *segment)
     pthread_mutex_lock(&log->state_lock);
     segment->missing = true;
     pthread_mutex_unlock(&log->state_lock);
+    log_suspect(log, segment->base_offset, true);
 }
 
 /* The segment for `offset`, open and with its indexes in memory; referenced.  Blocks.  PST_CORRUPT: its file
@@ -504,6 +510,8 @@ static enum pst_status find_time_from(struct log *log, int64_t segment_offset, i
     if (max_ms >= timestamp_ms)
         status = find_time_in(segment, place.position, place.size_bytes, timestamp_ms, start_offset,
                               ret_offset, ret_timestamp_ms, ret_epoch);
+    if (status == PST_CORRUPT)
+        log_suspect(log, scan_offset, true);
     if (status == PST_EOF && next_segment_start(log, segment->base_offset, ret_next) != PST_OK)
         status = PST_NOT_FOUND;
     segment_unref(segment);

@@ -30,7 +30,7 @@ struct fetching {
     struct copy_limits *limits;
     struct registry *registry;
     struct workers *workers;
-    const struct metadata *metadata; /* knows our broker epoch */
+    struct metadata *metadata;
     const struct clock *clock;
     const struct broker_options *options;
     int32_t node_id;

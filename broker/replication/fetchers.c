@@ -1,6 +1,7 @@
 #include "broker/replication/fetchers.h"
 
 #include "broker/metadata/metadata.h"
+#include "broker/replication/repairs.h"
 #include "common/logger.h"
 
 #include <stdlib.h>
@@ -13,6 +14,7 @@ struct leader {
 
 struct fetchers {
     struct fetching *fetching;
+    struct repairs *repairs;
     unsigned each; /* num.replica.fetchers */
     struct leader *leaders;
     unsigned count;
@@ -45,7 +47,11 @@ struct fetchers *fetchers_new(struct fetching *fetching)
         return NULL;
     fetchers->fetching = fetching;
     fetchers->each = (unsigned)fetching->options->num_replica_fetchers;
-    return fetchers;
+    fetchers->repairs = repairs_start(fetching);
+    if (fetchers->repairs != NULL)
+        return fetchers;
+    free(fetchers);
+    return NULL;
 }
 
 void fetchers_free(struct fetchers *fetchers)
@@ -57,6 +63,7 @@ void fetchers_free(struct fetchers *fetchers)
             fetcher_free(fetchers->leaders[i].fetchers[k]);
         free(fetchers->leaders[i].fetchers);
     }
+    repairs_free(fetchers->repairs);
     free(fetchers->leaders);
     free(fetchers);
 }

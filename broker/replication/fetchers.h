@@ -1,4 +1,5 @@
-/* Everything this broker follows: a few connections to each leader, as the metadata changes.
+/* Everything this broker follows: a few connections to each leader, as the metadata changes, and the
+ * repair of damaged replicas.
  *
  * Thread: control, unless said otherwise. */
 #ifndef PENSTOCK_BROKER_REPLICATION_FETCHERS_H

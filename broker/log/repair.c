@@ -1,0 +1,571 @@
+#include "broker/log/repair.h"
+
+#include "broker/log/listing.h"
+#include "broker/log/log_internal.h"
+#include "broker/log/segment_reader.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define REPAIR_BUFFER_BYTES (256u << 10)
+#define REPAIR_FILE_SUFFIX  ".repair.tmp" /* a start removes it */
+
+struct log_repair {
+    const struct file_ops *files;
+    const _Atomic bool *stop;
+    char *dir_path;
+
+    /* the log at the time of log_repair_open */
+    struct segment *source;
+    int64_t size_bytes;
+    int64_t end_offset; /* of the segment */
+    int64_t log_start;
+    int64_t log_end;
+    int64_t cleaned_offset;
+    struct epoch_cache *epochs;
+    bool is_compacted;
+    bool is_sealed;
+
+    struct segment_reader reader;
+    int64_t offset;   /* suspected */
+    int64_t position; /* where the check starts, then where it has found damage */
+
+    /* the damaged bytes [gap_from, gap_to) and their offsets */
+    int64_t gap_from;
+    int64_t gap_to;
+    struct log_gap gap;
+    bool has_indexes; /* the segment's index files are sound */
+
+    /* the new file */
+    char *path;
+    _Atomic int fd;
+    int64_t added_bytes;
+    int64_t added_records;
+    int64_t next_offset;
+    bool added_txns;
+};
+
+/* ---- suspicions ---- */
+
+static _Atomic unsigned suspicion_count;
+
+bool log_suspect(struct log *log, int64_t offset, bool is_certain)
+{
+    uint64_t none = 0;
+    uint64_t value = ((uint64_t)offset + 1) << 1 | is_certain;
+
+    if (!log->env.replicated)
+        return false;
+    if (is_certain)
+        atomic_store(&log->suspicion, value);
+    else if (!atomic_compare_exchange_strong(&log->suspicion, &none, value))
+        return true;
+    atomic_fetch_add(&suspicion_count, 1);
+    return true;
+}
+
+unsigned log_suspicion_count(void)
+{
+    return atomic_load(&suspicion_count);
+}
+
+bool log_take_suspicion(struct log *log, struct log_suspicion *ret)
+{
+    uint64_t value = atomic_exchange(&log->suspicion, 0);
+
+    *ret = (struct log_suspicion){.offset = (int64_t)(value >> 1) - 1, .is_certain = (value & 1) != 0};
+    return value != 0;
+}
+
+bool log_take_repaired(struct log *log)
+{
+    return atomic_exchange(&log->repaired, false);
+}
+
+/* ---- life ---- */
+
+/* Takes files_lock as a job of the log.  A paused log holds that lock until its move is over. */
+static enum pst_status enter_repair(struct log *log)
+{
+    enum pst_status status;
+
+    log_make_room(log);
+    log_job_started(log);
+    pthread_mutex_lock(&log->append_lock);
+    status = log_is_offline(log) || log->deleted ? PST_OFFLINE : log->paused ? PST_AGAIN : PST_OK;
+    pthread_mutex_unlock(&log->append_lock);
+    if (status == PST_OK)
+        pthread_mutex_lock(&log->files_lock);
+    else
+        log_job_ended(log);
+    return status;
+}
+
+static void leave_repair(struct log *log)
+{
+    pthread_mutex_unlock(&log->files_lock);
+    log_job_ended(log);
+}
+
+/* append_lock and state_lock. */
+static enum pst_status note_log_state(struct log *log, struct log_repair *repair)
+{
+    unsigned index = log_segment_index(log, repair->offset);
+    enum pst_status status = PST_OK;
+    bool changed;
+
+    if (repair->offset < log->segments[0]->base_offset || repair->offset >= log->end_offset)
+        return PST_NOT_FOUND;
+    repair->source = log->segments[index];
+    segment_ref(repair->source);
+    repair->size_bytes = repair->source->size_bytes;
+    repair->end_offset = log_end_of_segment(log, index);
+    repair->log_start = log->start_offset;
+    repair->log_end = log->end_offset;
+    repair->cleaned_offset = log->cleaned_offset;
+    repair->is_compacted = log->config.compact;
+    repair->is_sealed = index + 1 < log->segment_count && repair->source->base_offset < log->unsealed_from;
+    for (unsigned i = 0; i < epoch_cache_count(log->epochs) && status == PST_OK; i++) {
+        struct epoch_entry entry = epoch_cache_entry(log->epochs, i);
+
+        status = epoch_cache_assign(repair->epochs, entry.epoch, entry.start_offset, &changed);
+    }
+    return status;
+}
+
+/* files_lock. */
+static enum pst_status hold_source(struct log *log, struct log_repair *repair)
+{
+    enum pst_status status;
+    bool loaded;
+
+    pthread_mutex_lock(&log->append_lock);
+    pthread_mutex_lock(&log->state_lock);
+    status = note_log_state(log, repair);
+    loaded = status == PST_OK && repair->source->indexes_loaded;
+    pthread_mutex_unlock(&log->state_lock);
+    pthread_mutex_unlock(&log->append_lock);
+    if (status != PST_OK)
+        return status;
+    status = segment_ready(repair->source);
+    if (status == PST_NOT_FOUND) /* the whole file is missing: the check fails at position 0 */
+        return PST_OK;
+    if (status == PST_OK && !loaded)
+        status = log_load_indexes(log, repair->source);
+    pthread_mutex_lock(&log->state_lock);
+    if (repair->source->indexes_loaded)
+        repair->position = segment_find(repair->source, repair->offset);
+    pthread_mutex_unlock(&log->state_lock);
+    return status;
+}
+
+enum pst_status log_repair_open(struct log *log, int64_t offset, const _Atomic bool *stop,
+                                struct log_repair **ret)
+{
+    struct log_repair *repair = calloc(1, sizeof *repair);
+    enum pst_status status = PST_NOMEM;
+
+    if (repair == NULL)
+        return PST_NOMEM;
+    repair->files = log->env.files;
+    repair->stop = stop;
+    repair->offset = offset;
+    atomic_init(&repair->fd, FILE_CLOSED);
+    segment_reader_init(&repair->reader, REPAIR_BUFFER_BYTES);
+    repair->dir_path = str_dup(str_of(log->path));
+    repair->epochs = epoch_cache_new();
+    if (repair->dir_path != NULL && repair->epochs != NULL)
+        status = enter_repair(log);
+    if (status == PST_OK) {
+        status = hold_source(log, repair);
+        leave_repair(log);
+    }
+    if (status != PST_OK) {
+        log_repair_free(repair);
+        return status;
+    }
+    *ret = repair;
+    return PST_OK;
+}
+
+void log_repair_free(struct log_repair *repair)
+{
+    if (repair == NULL)
+        return;
+    open_files_close(repair->files, &repair->fd);
+    if (repair->path != NULL)
+        repair->files->unlink(repair->path);
+    free(repair->path);
+    free(repair->dir_path);
+    segment_reader_free(&repair->reader);
+    segment_unref(repair->source);
+    epoch_cache_free(repair->epochs);
+    free(repair);
+}
+
+void log_repair_fail(struct log *log)
+{
+    log_fail(log, "repairing a segment", PST_IO);
+}
+
+/* ---- finding the damage ---- */
+
+/* Two batches with the same offset and leader epoch hold the same records, on whichever replica. */
+static bool has_our_epoch(const struct log_repair *repair, const struct record_batch_info *batch)
+{
+    int32_t epoch = epoch_cache_at(repair->epochs, batch->base_offset);
+
+    return epoch == NO_EPOCH || batch->leader_epoch == NO_EPOCH || epoch == batch->leader_epoch ||
+           batch->base_offset < repair->log_start || batch->base_offset >= repair->log_end;
+}
+
+/* Reads the next batch, which must not begin below next_offset.  The CRC covers neither the base offset nor
+ * the leader epoch, so the neighbours and the epoch cache vouch for those. */
+static enum pst_status verify_next(struct log_repair *repair, int64_t next_offset,
+                                   struct record_batch_info *ret)
+{
+    struct record_batch_info after;
+    const uint8_t *bytes;
+    enum pst_status status = *repair->stop ? PST_CLOSED : segment_reader_next(&repair->reader, ret, &bytes);
+
+    if (status != PST_OK)
+        return status;
+    if (ret->base_offset < next_offset || ret->last_offset < ret->base_offset ||
+        ret->last_offset >= repair->end_offset || !has_our_epoch(repair, ret))
+        return PST_CORRUPT;
+    if (ret->base_offset > next_offset &&
+        segment_read_header(repair->source, repair->reader.position, repair->size_bytes, true, &after) ==
+            PST_OK &&
+        after.base_offset <= ret->last_offset)
+        return PST_CORRUPT;
+    return PST_OK;
+}
+
+/* Verifies from *position on, through the batch with `until`; both arguments end up behind the last good
+ * batch. PST_OK also at the end of the segment. */
+static enum pst_status verify_run(struct log_repair *repair, int64_t *position, int64_t *next_offset,
+                                  int64_t until)
+{
+    struct record_batch_info batch;
+    enum pst_status status;
+
+    segment_reader_start(&repair->reader, repair->source, *position, repair->size_bytes);
+    while ((status = verify_next(repair, *next_offset, &batch)) == PST_OK) {
+        *position = repair->reader.position;
+        *next_offset = batch.last_offset + 1;
+        if (batch.last_offset >= until)
+            break;
+    }
+    return status == PST_EOF ? PST_OK : status;
+}
+
+enum pst_status log_repair_check(struct log_repair *repair, bool is_certain, struct log_damage *ret)
+{
+    int64_t next_offset = repair->source->base_offset;
+    enum pst_status status =
+        verify_run(repair, &repair->position, &next_offset, is_certain ? INT64_MAX : repair->offset);
+
+    *ret = (struct log_damage){.segment_offset = repair->source->base_offset, .position = repair->position};
+    return status;
+}
+
+enum pst_status log_repair_prepare(struct log *log, struct log_repair *repair)
+{
+    enum pst_status status = PST_OK;
+
+    if (repair->is_sealed) {
+        status = log_flush(log);
+        if (status == PST_OK && log->env.checkpoint != NULL)
+            log->env.checkpoint(log->env.arg);
+        return status;
+    }
+    log_append_prepare(log);
+    pthread_mutex_lock(&log->append_lock);
+    if (log_active(log) == repair->source && !log->paused && !log->cutting && !log->deleted)
+        status = log_roll(log);
+    pthread_mutex_unlock(&log->append_lock);
+    return status == PST_OK ? PST_AGAIN : status;
+}
+
+/* Ends the gap at `position` if a good batch begins there.  PST_CORRUPT: none does. */
+static enum pst_status try_gap_end(struct log_repair *repair, int64_t position)
+{
+    struct record_batch_info batch;
+    enum pst_status status;
+
+    if (position <= repair->gap_from || position >= repair->size_bytes)
+        return PST_CORRUPT;
+    segment_reader_start(&repair->reader, repair->source, position, repair->size_bytes);
+    status = verify_next(repair, repair->gap.first + 1, &batch);
+    if (status == PST_OK) {
+        repair->gap_to = position;
+        repair->gap.end = batch.base_offset;
+    }
+    return status;
+}
+
+/* The gap ends behind the damaged batch if its length is right, else at an index entry, else with the
+ * segment. A search for a batch header could find one inside a record's value. */
+static enum pst_status find_gap_end(struct log_repair *repair, const struct segment *indexed)
+{
+    struct record_batch_info batch;
+    enum pst_status status = PST_CORRUPT;
+
+    repair->gap_to = repair->size_bytes;
+    repair->gap.end = repair->end_offset;
+    if (segment_read_header(repair->source, repair->gap_from, repair->size_bytes, true, &batch) == PST_OK)
+        status = try_gap_end(repair, repair->gap_from + batch.size_bytes);
+    for (uint32_t i = 0; repair->has_indexes && i < indexed->offset_count && status == PST_CORRUPT; i++)
+        status = try_gap_end(repair, load_be32(indexed->offsets[i].position.bytes));
+    return status == PST_CORRUPT ? PST_OK : status;
+}
+
+/* Only a walk from the start of the segment knows where batches begin.  It steps over earlier damage. */
+static enum pst_status find_gap(struct log_repair *repair, const struct segment *indexed)
+{
+    enum pst_status status;
+
+    repair->gap_to = 0;
+    repair->gap.end = repair->source->base_offset;
+    do {
+        repair->gap_from = repair->gap_to;
+        repair->gap.first = repair->gap.end;
+        status = verify_run(repair, &repair->gap_from, &repair->gap.first, INT64_MAX);
+        if (status == PST_OK) { /* the batches are whole, so the index has misled the check */
+            repair->gap_to = repair->gap_from;
+            repair->gap.end = repair->gap.first;
+            repair->has_indexes = false;
+            return PST_OK;
+        }
+        if (status == PST_CORRUPT)
+            status = find_gap_end(repair, indexed);
+    } while (status == PST_OK && repair->gap_to <= repair->position && repair->gap_to < repair->size_bytes);
+    return status;
+}
+
+/* Another object for the files under the source's names. */
+static enum pst_status new_twin(const struct log_repair *repair, int64_t size_bytes, bool has_txns,
+                                struct segment **ret)
+{
+    struct listed_segment listed = {repair->source->base_offset, size_bytes, has_txns};
+
+    return segment_new_listed(repair->files, repair->dir_path, &listed, repair->source->created_ms, ret);
+}
+
+enum pst_status log_repair_survey(struct log_repair *repair, struct log_gap *ret)
+{
+    struct segment *indexed;
+    enum pst_status status = new_twin(repair, repair->size_bytes, false, &indexed);
+
+    if (status != PST_OK)
+        return status;
+    repair->has_indexes = segment_load_indexes(indexed) == PST_OK;
+    status = find_gap(repair, indexed);
+    segment_unref(indexed);
+    repair->next_offset = repair->gap.first;
+    *ret = log_repair_missing(repair);
+    return status;
+}
+
+/* ---- the new file ---- */
+
+struct log_gap log_repair_missing(const struct log_repair *repair)
+{
+    int64_t first = repair->next_offset > repair->log_start ? repair->next_offset : repair->log_start;
+
+    return (struct log_gap){first < repair->gap.end ? first : repair->gap.end, repair->gap.end};
+}
+
+static enum pst_status write_repaired(struct log_repair *repair, const uint8_t *bytes, size_t size_bytes,
+                                      int64_t position)
+{
+    if (repair->path == NULL) {
+        repair->path = segment_file_path(repair->dir_path, repair->source->base_offset, REPAIR_FILE_SUFFIX);
+        if (repair->path == NULL)
+            return PST_NOMEM;
+        repair->files->unlink(repair->path);
+    }
+    if (open_files_get(repair->files, repair->path, O_CREAT, &repair->fd) < 0)
+        return pst_status_of_errno(errno);
+    return size_bytes == 0 ? PST_OK : file_write_all(repair->files, repair->fd, bytes, size_bytes, position);
+}
+
+enum pst_status log_repair_add(struct log_repair *repair, const uint8_t *bytes, size_t size_bytes)
+{
+    int64_t before = repair->next_offset;
+    int64_t position = repair->gap_from + repair->added_bytes;
+    struct record_batch_info batch;
+    struct record_batch_info after;
+    size_t taken = 0;
+
+    while (repair->next_offset < repair->gap.end &&
+           record_batch_read_header(bytes + taken, size_bytes - taken, &batch) == PST_OK &&
+           batch.size_bytes <= size_bytes - taken && record_batch_crc_fits(bytes + taken, batch.size_bytes) &&
+           has_our_epoch(repair, &batch)) {
+        size_t end = taken + batch.size_bytes;
+
+        if (batch.base_offset > repair->next_offset &&
+            record_batch_read_header(bytes + end, size_bytes - end, &after) == PST_OK &&
+            after.base_offset <= batch.last_offset)
+            break;                                  /* its base offset is damaged */
+        if (batch.base_offset >= repair->gap.end) { /* compaction has removed the rest */
+            repair->next_offset = repair->gap.end;
+            break;
+        }
+        if (batch.base_offset < repair->next_offset || batch.last_offset < batch.base_offset ||
+            batch.last_offset >= repair->gap.end)
+            break;
+        repair->next_offset = batch.last_offset + 1;
+        repair->added_records += batch.record_count;
+        repair->added_txns |= (batch.attributes & RECORD_BATCH_TRANSACTIONAL) != 0;
+        taken = end;
+    }
+    if (repair->next_offset == before)
+        return PST_CORRUPT;
+    repair->added_bytes += (int64_t)taken;
+    return write_repaired(repair, bytes, taken, position);
+}
+
+static bool fills_gap_exactly(const struct log_repair *repair)
+{
+    return repair->added_bytes == repair->gap_to - repair->gap_from;
+}
+
+/* Replicas hold the same bytes, except that each compacts on its own and may start at another offset. */
+static bool may_stand_in(const struct log_repair *repair)
+{
+    int64_t first = repair->gap.first > repair->log_start ? repair->gap.first : repair->log_start;
+
+    if (fills_gap_exactly(repair))
+        return true;
+    /* Compaction here may have dropped an aborted transaction from the index: its records must not return. */
+    if (repair->added_txns && repair->gap.first < repair->cleaned_offset)
+        return false;
+    return repair->is_compacted || repair->added_records >= repair->gap.end - first;
+}
+
+static enum pst_status copy_good_bytes(struct log_repair *repair, int64_t from, int64_t end, int64_t to)
+{
+    uint8_t *buffer = malloc(REPAIR_BUFFER_BYTES);
+    enum pst_status status = buffer == NULL ? PST_NOMEM : PST_OK;
+
+    while (status == PST_OK && from < end) {
+        size_t length =
+            end - from < (int64_t)REPAIR_BUFFER_BYTES ? (size_t)(end - from) : REPAIR_BUFFER_BYTES;
+        ssize_t got = pread(repair->source->fd, buffer, length, from);
+
+        if (got < 0 && errno == EINTR)
+            continue;
+        if (got == 0) { /* the file has lost its end, which is the next gap */
+            memset(buffer, 0, length);
+            got = (ssize_t)length;
+        }
+        status = got < 0         ? PST_IO
+                 : *repair->stop ? PST_CLOSED
+                                 : write_repaired(repair, buffer, (size_t)got, to);
+        from += got;
+        to += got;
+    }
+    free(buffer);
+    return status;
+}
+
+enum pst_status log_repair_finish(struct log_repair *repair)
+{
+    struct log_gap missing = log_repair_missing(repair);
+    struct stat info;
+    enum pst_status status;
+
+    if (missing.first < missing.end || !may_stand_in(repair) ||
+        repair->size_bytes - (repair->gap_to - repair->gap_from) + repair->added_bytes > INT32_MAX)
+        return PST_INVALID;
+    status = write_repaired(repair, NULL, 0, 0); /* the new file may be empty */
+    if (status == PST_OK)
+        status = copy_good_bytes(repair, 0, repair->gap_from, 0);
+    if (status == PST_OK)
+        status = copy_good_bytes(repair, repair->gap_to, repair->size_bytes,
+                                 repair->gap_from + repair->added_bytes);
+    if (status != PST_OK)
+        return status;
+    if (fstat(repair->source->fd, &info) == 0) /* retention goes by this where records have no timestamps */
+        futimens(repair->fd, (struct timespec[2]){info.st_atim, info.st_mtim});
+    return repair->files->fdatasync(repair->fd) == 0 ? PST_OK : pst_status_of_errno(errno);
+}
+
+/* ---- putting it in place ---- */
+
+/* They are rebuilt from the segment, also after a crash. */
+static enum pst_status remove_indexes(const struct log_repair *repair)
+{
+    static const char *const suffixes[] = {".index", ".timeindex"};
+
+    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
+        char *path = segment_file_path(repair->dir_path, repair->source->base_offset, suffixes[i]);
+        enum pst_status status = path == NULL ? PST_NOMEM : PST_OK;
+
+        if (path != NULL && repair->files->unlink(path) != 0 && errno != ENOENT)
+            status = pst_status_of_errno(errno);
+        free(path);
+        if (status != PST_OK)
+            return status;
+    }
+    return file_sync_dir(repair->files, repair->dir_path);
+}
+
+/* files_lock. */
+static enum pst_status swap_repaired(struct log *log, struct log_repair *repair, struct segment *repaired)
+{
+    struct segment *source = repair->source;
+    enum pst_status status =
+        repair->has_indexes && fills_gap_exactly(repair) ? PST_OK : remove_indexes(repair);
+
+    if (status != PST_OK)
+        return status;
+    if (repair->files->rename(repair->path, source->path) != 0)
+        return pst_status_of_errno(errno);
+    free(repair->path);
+    repair->path = NULL;
+    repaired->fd = atomic_exchange(&repair->fd, FILE_CLOSED);
+    repaired->sealed = true;
+    segment_ref(repaired);
+    pthread_mutex_lock(&log->append_lock);
+    pthread_mutex_lock(&log->state_lock);
+    log->segments[log_segment_index(log, source->base_offset)] = repaired;
+    source->replaced = true;
+    atomic_fetch_add(&log->size_bytes, repaired->size_bytes - source->size_bytes);
+    atomic_fetch_add(&log->cuts, 1); /* a move or a compaction under way starts again */
+    pthread_mutex_unlock(&log->state_lock);
+    pthread_mutex_unlock(&log->append_lock);
+    segment_unref(source); /* the list's reference */
+    atomic_store(&log->repaired, true);
+    if (file_sync_dir(repair->files, repair->dir_path) != PST_OK)
+        return PST_IO;
+    return repaired->size_bytes > 0 && log_load_indexes(log, repaired) == PST_IO ? PST_IO : PST_OK;
+}
+
+enum pst_status log_repair_commit(struct log *log, struct log_repair *repair)
+{
+    int64_t size_bytes = repair->size_bytes - (repair->gap_to - repair->gap_from) + repair->added_bytes;
+    unsigned txn_count = txn_index_count(repair->source->txns);
+    struct segment *repaired = NULL;
+    enum pst_status status = enter_repair(log);
+
+    if (status != PST_OK)
+        return status;
+    pthread_mutex_lock(&log->state_lock);
+    if (log->segments[log_segment_index(log, repair->source->base_offset)] != repair->source)
+        status = PST_AGAIN;
+    pthread_mutex_unlock(&log->state_lock);
+    if (status == PST_OK)
+        status = new_twin(repair, size_bytes, txn_count > 0, &repaired);
+    if (status == PST_OK && txn_index_count(repaired->txns) != txn_count)
+        status = PST_INVALID; /* aborted records would count as committed */
+    if (status == PST_OK)
+        status = swap_repaired(log, repair, repaired);
+    segment_unref(repaired);
+    leave_repair(log);
+    return status;
+}

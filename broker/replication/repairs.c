@@ -1,0 +1,453 @@
+#include "broker/replication/repairs.h"
+
+#include "broker/log/repair.h"
+#include "broker/metadata/metadata.h"
+#include "broker/peers/peers.h"
+#include "broker/topic/registry.h"
+#include "common/logger.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+#include "msg/fetch.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define REPAIR_POLL_US       500000
+#define REPAIR_BACKOFF_MAX   7 /* the poll interval doubles so often: about a minute */
+#define REPAIR_TASKS_MAX     1024
+#define REPAIR_FETCH_BYTES   (1 << 20)
+#define REPAIR_FETCH_VERSION 13 /* has topic ids, and the replica id in its body */
+
+/* A suspicion, and after the check a known damage.  It holds no reference: deleting a partition would have to
+ * wait for another broker. */
+struct repair_task {
+    struct list link;
+    struct uuid topic_id;
+    int32_t index;
+    struct log_suspicion suspicion;
+    bool is_confirmed;
+    struct log_damage damage;
+    unsigned failures;
+    int64_t due_us;
+};
+
+/* Owned in turn by the peers' thread and one worker. */
+struct repairs {
+    struct fetching *fetching;
+    struct timer timer;
+    struct mail idle;
+    struct worker_job job;
+    unsigned seen_suspicions;
+    struct list tasks;
+    unsigned task_count;
+
+    /* the repair under way; NULL: none */
+    struct repair_task *task;
+    struct log_repair *repair;
+    struct log_gap gap;
+    int32_t sources[REPLICAS_MAX]; /* the brokers to ask, in this order */
+    unsigned source_count;
+    unsigned source_at;
+    const char *refusal; /* why the last source could not help; static */
+
+    struct peer_request request;
+    struct fetch_request fetch;
+    struct fetch_request_topic fetch_topic;
+    struct fetch_request_partition fetch_partition;
+    struct frame_ref *frame; /* holds `records`; NULL: the fetch has failed */
+    struct wire_records records;
+};
+
+/* ---- tasks ---- */
+
+static bool is_same_replica(const struct repair_task *a, const struct repair_task *b)
+{
+    return a->index == b->index && uuid_equal(&a->topic_id, &b->topic_id);
+}
+
+static void collect_suspicion(struct partition *partition, void *arg)
+{
+    struct repairs *repairs = arg;
+    struct log_suspicion suspicion;
+    struct repair_task *task;
+    unsigned visit;
+    struct log *log = partition_enter(partition, &visit);
+    bool is_suspected;
+
+    if (log == NULL)
+        return;
+    is_suspected = log_take_suspicion(log, &suspicion);
+    partition_leave(partition, visit);
+    if (!is_suspected || repairs->task_count == REPAIR_TASKS_MAX)
+        return; /* the next read finds the damage again */
+    task = calloc(1, sizeof *task);
+    if (task == NULL)
+        return;
+    *task = (struct repair_task){
+        .topic_id = partition->topic_id, .index = partition->index, .suspicion = suspicion};
+    list_push_back(&repairs->tasks, &task->link);
+    repairs->task_count++;
+}
+
+/* Whether another task knows of damage in this task's replica: at `damage`, or with NULL anywhere. */
+static bool is_known_damage(const struct repairs *repairs, const struct log_damage *damage)
+{
+    LIST_FOR_EACH (link, &repairs->tasks) {
+        const struct repair_task *other = CONTAINER_OF(link, const struct repair_task, link);
+
+        if (other != repairs->task && other->is_confirmed && is_same_replica(other, repairs->task) &&
+            (damage == NULL || (other->damage.segment_offset == damage->segment_offset &&
+                                other->damage.position == damage->position)))
+            return true;
+    }
+    return false;
+}
+
+static struct repair_task *next_due_task(const struct repairs *repairs)
+{
+    int64_t now_us = clock_monotonic_us(repairs->fetching->clock);
+
+    LIST_FOR_EACH (link, &repairs->tasks) {
+        struct repair_task *task = CONTAINER_OF(link, struct repair_task, link);
+
+        if (task->due_us <= now_us)
+            return task;
+    }
+    return NULL;
+}
+
+/* ---- the task's replica ---- */
+
+struct repaired_replica {
+    struct partition *partition;
+    struct log *log;
+    unsigned visit;
+};
+
+/* False: it was deleted or is offline. */
+static bool enter_replica(const struct repairs *repairs, struct repaired_replica *ret)
+{
+    const struct repair_task *task = repairs->task;
+
+    if (registry_find_by_id(repairs->fetching->registry, &task->topic_id, task->index, &ret->partition) !=
+        PST_OK)
+        return false;
+    ret->log = partition_enter(ret->partition, &ret->visit);
+    if (ret->log == NULL)
+        partition_unref(ret->partition);
+    return ret->log != NULL;
+}
+
+static void leave_replica(const struct repaired_replica *replica)
+{
+    partition_leave(replica->partition, replica->visit);
+    partition_unref(replica->partition);
+}
+
+static enum pst_status with_log(struct repairs *repairs,
+                                enum pst_status (*step)(struct log *, struct log_repair *))
+{
+    struct repaired_replica replica;
+    enum pst_status status;
+
+    if (!enter_replica(repairs, &replica))
+        return PST_NOT_FOUND;
+    status = step(replica.log, repairs->repair);
+    leave_replica(&replica);
+    return status;
+}
+
+/* ---- the steps of a repair ---- */
+
+/* PST_OK: the damage is new or still there.  PST_NOT_FOUND: this task has nothing to repair. */
+static enum pst_status confirm_damage(struct repairs *repairs)
+{
+    struct repair_task *task = repairs->task;
+    struct repaired_replica replica;
+    enum pst_status status;
+
+    if (!enter_replica(repairs, &replica))
+        return PST_NOT_FOUND;
+    status =
+        log_repair_open(replica.log, task->suspicion.offset, &repairs->fetching->stopping, &repairs->repair);
+    leave_replica(&replica);
+    if (status != PST_OK)
+        return status;
+    status = log_repair_check(repairs->repair, task->suspicion.is_certain, &task->damage);
+    if (status != PST_CORRUPT)
+        return status == PST_OK ? PST_NOT_FOUND : status;
+    if (is_known_damage(repairs, &task->damage))
+        return PST_NOT_FOUND;
+    task->is_confirmed = true;
+    return PST_OK;
+}
+
+/* Any replica will do, in the ISR or not: it sends committed records only, and their leader epochs are
+ * checked. */
+static void choose_sources(struct repairs *repairs)
+{
+    const struct metadata_image *image = metadata_acquire(repairs->fetching->metadata);
+    const struct metadata_topic *topic = metadata_topic_find_by_id(image, &repairs->task->topic_id);
+
+    repairs->source_count = repairs->source_at = 0;
+    repairs->refusal = "the partition has no other replica";
+    if (topic != NULL && repairs->task->index < topic->partition_count) {
+        const struct metadata_partition *partition = topic->partitions[repairs->task->index];
+
+        for (int32_t i = 0; i < partition->replica_count && i < REPLICAS_MAX; i++) {
+            int32_t id = partition->replicas[i];
+
+            if (id == repairs->fetching->node_id)
+                continue;
+            repairs->sources[repairs->source_count++] = id;
+            if (id == partition->leader) {
+                repairs->sources[repairs->source_count - 1] = repairs->sources[0];
+                repairs->sources[0] = id;
+            }
+        }
+    }
+    metadata_release(image);
+}
+
+/* A leader whose damage lies above the high watermark stays: no follower could copy the records behind the
+ * damage, and a new leader would have them truncated. */
+static void announce_damage(const struct repairs *repairs)
+{
+    struct repaired_replica replica;
+
+    if (!enter_replica(repairs, &replica))
+        return;
+    if (!partition_is_led(replica.partition) || repairs->gap.first < log_offsets(replica.log).high_watermark)
+        partition_set_damaged(replica.partition, true);
+    if (repairs->task->failures == 0)
+        LOG_WARN("replica.damaged", "topic=%s partition=%d first_offset=%" PRId64 " end_offset=%" PRId64,
+                 replica.partition->topic, replica.partition->index, repairs->gap.first, repairs->gap.end);
+    leave_replica(&replica);
+}
+
+static enum pst_status begin_repair(struct repairs *repairs)
+{
+    enum pst_status status = confirm_damage(repairs);
+
+    if (status == PST_OK)
+        status = with_log(repairs, log_repair_prepare);
+    if (status == PST_OK)
+        status = log_repair_survey(repairs->repair, &repairs->gap);
+    if (status != PST_OK)
+        return status;
+    announce_damage(repairs);
+    choose_sources(repairs);
+    return PST_OK;
+}
+
+static const char *repair_failure(const struct repairs *repairs, enum pst_status status)
+{
+    if (status == PST_CORRUPT)
+        return repairs->refusal;
+    return status == PST_INVALID ? "the other replica's batches do not match this segment"
+                                 : pst_status_text(status);
+}
+
+static void report_repair(const struct repairs *repairs, const struct repaired_replica *replica,
+                          enum pst_status status)
+{
+    const struct partition *partition = replica->partition;
+
+    if (status == PST_OK)
+        LOG_INFO("replica.repaired", "topic=%s partition=%d first_offset=%" PRId64 " end_offset=%" PRId64,
+                 partition->topic, partition->index, repairs->gap.first, repairs->gap.end);
+    else if (status == PST_IO)
+        log_repair_fail(replica->log);
+    else if (status != PST_AGAIN && status != PST_NOT_FOUND && status != PST_CLOSED)
+        LOG_ERROR("replica.repair.failed",
+                  "topic=%s partition=%d offset=%" PRId64
+                  " reason=\"%s\" effect=\"the log stays as it is, and the "
+                  "broker tries again\" help=\"start a broker that has these records, or delete them with "
+                  "DeleteRecords\"",
+                  partition->topic, partition->index, repairs->task->suspicion.offset,
+                  repair_failure(repairs, status));
+}
+
+/* The task stays until a check finds nothing: a segment may be damaged in several places. */
+static void end_repair(struct repairs *repairs, enum pst_status status)
+{
+    struct repair_task *task = repairs->task;
+    struct repaired_replica replica;
+
+    log_repair_free(repairs->repair);
+    repairs->repair = NULL;
+    if (enter_replica(repairs, &replica)) {
+        report_repair(repairs, &replica, status);
+        if (status == PST_NOT_FOUND && task->is_confirmed && !is_known_damage(repairs, NULL))
+            partition_set_damaged(replica.partition, false);
+        leave_replica(&replica);
+    }
+    repairs->task = NULL;
+    if (status == PST_NOT_FOUND) {
+        list_remove(&task->link);
+        repairs->task_count--;
+        free(task);
+    } else if (status == PST_OK) {
+        task->suspicion.is_certain = true;
+        task->failures = 0;
+        task->due_us = clock_monotonic_us(repairs->fetching->clock) + REPAIR_POLL_US / 2;
+    } else {
+        task->failures += status != PST_AGAIN && task->failures < REPAIR_BACKOFF_MAX;
+        task->due_us =
+            clock_monotonic_us(repairs->fetching->clock) + ((int64_t)REPAIR_POLL_US << task->failures) / 2;
+    }
+}
+
+static void fetch_missing(struct repairs *repairs, int64_t offset)
+{
+    message_init(&fetch_request_schema, &repairs->fetch);
+    message_init(&fetch_request_topic_schema, &repairs->fetch_topic);
+    message_init(&fetch_request_partition_schema, &repairs->fetch_partition);
+    repairs->fetch.replica_id = REPAIR_REPLICA_ID;
+    repairs->fetch.max_bytes = REPAIR_FETCH_BYTES;
+    repairs->fetch.session_epoch = -1;
+    repairs->fetch.rack_id = STR_LITERAL("");
+    repairs->fetch.topics = &repairs->fetch_topic;
+    repairs->fetch.topics_count = 1;
+    repairs->fetch_topic.topic_id = repairs->task->topic_id;
+    repairs->fetch_topic.partitions = &repairs->fetch_partition;
+    repairs->fetch_topic.partitions_count = 1;
+    repairs->fetch_partition.partition = repairs->task->index;
+    repairs->fetch_partition.fetch_offset = offset;
+    repairs->fetch_partition.partition_max_bytes = REPAIR_FETCH_BYTES;
+    peers_ask(repairs->fetching->peers, repairs->sources[repairs->source_at], &repairs->request);
+}
+
+/* A source is used for as long as it sends good batches; then the next one continues. */
+static enum pst_status take_repair_response(struct repairs *repairs)
+{
+    enum pst_status status = PST_CORRUPT;
+
+    if (repairs->frame != NULL) {
+        status = log_repair_add(repairs->repair, repairs->records.at, repairs->records.length);
+        repairs->refusal = "the other replica's copy is damaged too, or of another leader epoch";
+        frame_ref_drop(repairs->frame);
+        repairs->frame = NULL;
+    }
+    if (status != PST_CORRUPT)
+        return status;
+    return ++repairs->source_at < repairs->source_count ? PST_OK : PST_CORRUPT;
+}
+
+/* True: a fetch is under way, and the caller owns nothing any more. */
+static bool continue_repair(struct repairs *repairs, enum pst_status status)
+{
+    if (status == PST_OK) {
+        struct log_gap missing = log_repair_missing(repairs->repair);
+
+        if (missing.first < missing.end && repairs->source_count > 0) {
+            fetch_missing(repairs, missing.first);
+            return true;
+        }
+        status = missing.first < missing.end ? PST_CORRUPT : log_repair_finish(repairs->repair);
+    }
+    if (status == PST_OK)
+        status = with_log(repairs, log_repair_commit);
+    end_repair(repairs, status);
+    return false;
+}
+
+/* Thread: a worker. */
+static void run_repairs(struct worker_job *job)
+{
+    struct repairs *repairs = CONTAINER_OF(job, struct repairs, job);
+    const _Atomic bool *stopping = &repairs->fetching->stopping;
+    unsigned suspicions = log_suspicion_count();
+
+    if (*stopping || (repairs->task != NULL && continue_repair(repairs, take_repair_response(repairs))))
+        return;
+    if (suspicions != repairs->seen_suspicions)
+        registry_each(repairs->fetching->registry, collect_suspicion, repairs);
+    repairs->seen_suspicions = suspicions;
+    while (!*stopping && (repairs->task = next_due_task(repairs)) != NULL)
+        if (continue_repair(repairs, begin_repair(repairs)))
+            return;
+    if (!*stopping)
+        peers_post(repairs->fetching->peers, &repairs->idle);
+}
+
+/* ---- the peers' thread ---- */
+
+static void source_responded(struct peer_request *request, pst_err_t error, const char *text,
+                             const void *body)
+{
+    struct repairs *repairs = CONTAINER_OF(request, struct repairs, request);
+    const struct fetch_response *response = body;
+
+    (void)text; /* the peers log it */
+    repairs->refusal = "the other replica does not respond";
+    if (error == PST_ERR_NONE && response->responses_count == 1 &&
+        response->responses[0].partitions_count == 1) {
+        const struct fetch_response_partition_data *data = response->responses[0].partitions;
+
+        repairs->refusal = data->error_code != KAFKA_NONE ? kafka_error_name(data->error_code)
+                                                          : "the other replica does not have these records";
+        if (data->error_code == KAFKA_NONE && data->records.at != NULL && data->records.length > 0) {
+            repairs->records = data->records;
+            repairs->frame = frame_ref_share(request->frame);
+        }
+    }
+    if (!atomic_load(&repairs->fetching->stopping))
+        workers_submit(repairs->fetching->workers, &repairs->job);
+}
+
+static void wait_for_damage(struct mail *mail)
+{
+    struct repairs *repairs = CONTAINER_OF(mail, struct repairs, idle);
+
+    reactor_arm(peers_reactor(repairs->fetching->peers), &repairs->timer,
+                clock_monotonic_us(repairs->fetching->clock) + REPAIR_POLL_US);
+}
+
+static void look_for_damage(struct timer *timer)
+{
+    struct repairs *repairs = CONTAINER_OF(timer, struct repairs, timer);
+
+    if (atomic_load(&repairs->fetching->stopping))
+        return;
+    if (log_suspicion_count() != repairs->seen_suspicions || next_due_task(repairs) != NULL)
+        workers_submit(repairs->fetching->workers, &repairs->job);
+    else
+        wait_for_damage(&repairs->idle);
+}
+
+/* ---- life ---- */
+
+struct repairs *repairs_start(struct fetching *fetching)
+{
+    struct repairs *repairs = calloc(1, sizeof *repairs);
+
+    if (repairs == NULL)
+        return NULL;
+    repairs->fetching = fetching;
+    list_init(&repairs->tasks);
+    timer_init(&repairs->timer, look_for_damage);
+    repairs->idle.deliver = wait_for_damage;
+    repairs->job.run = run_repairs;
+    repairs->request = (struct peer_request){.api_key = API_FETCH,
+                                             .version_min = REPAIR_FETCH_VERSION,
+                                             .version_max = REPAIR_FETCH_VERSION,
+                                             .body = &repairs->fetch,
+                                             .timeout_ms = fetching->options->replica_socket_timeout_ms,
+                                             .answered = source_responded};
+    peers_post(fetching->peers, &repairs->idle);
+    return repairs;
+}
+
+void repairs_free(struct repairs *repairs)
+{
+    if (repairs == NULL)
+        return;
+    reactor_disarm(peers_reactor(repairs->fetching->peers), &repairs->timer);
+    LIST_FOR_EACH (link, &repairs->tasks)
+        free(CONTAINER_OF(link, struct repair_task, link));
+    frame_ref_drop(repairs->frame);
+    log_repair_free(repairs->repair);
+    free(repairs);
+}

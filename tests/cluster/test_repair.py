@@ -1,0 +1,188 @@
+#!/usr/bin/env python3
+"""Replicas repair damaged batches from each other and never lose the records behind the damage.  Tiered topics are refused."""
+import glob
+import os
+import struct
+
+from nodes import Cluster, eventually
+from penstock import batch, parse_batches, run
+from routes import GROUP, Routes, committed_offset
+
+VALUES = [b"%04d" % i * 250 for i in range(40)]
+HEADER, VALUE = 16, 100  # where a batch is damaged: the broker sees the first, only a CRC shows the second
+SETTINGS = ["offsets.topic.num.partitions=1", "log.cleaner.backoff.ms=200"]
+
+
+def create(topic: str, replicas: list[int], settings: dict[str, str] | None = None) -> None:
+    created = routes.ask_any("CreateTopics", 5, {"timeoutMs": 10000, "topics": [{
+        "name": topic, "numPartitions": -1, "replicationFactor": -1, "assignments": [{"partitionIndex": 0, "brokerIds": replicas}],
+        "configs": [{"name": key, "value": value} for key, value in (settings or {}).items()]}]})
+    assert created["topics"][0]["errorCode"] == 0, created
+
+
+def produce(topic: str, value: bytes, key: bytes = b"k") -> None:
+    eventually(lambda: routes.to(routes.leader(topic, 0)).produce(topic, batch([value], keys=[key]))[0] == 0)
+
+
+def filled(topic: str, replicas: list[int], settings: dict[str, str] | None = None) -> bytes:
+    """Returns the bytes of the healthy segment."""
+    create(topic, replicas, settings)
+    for value in VALUES:
+        produce(topic, value, value[:4])
+    return stored(replicas[0], topic)
+
+
+def first_segment(node: int, topic: str) -> str:
+    return os.path.join(cluster.brokers[node].dir, topic + "-0", "0" * 20 + ".log")
+
+
+def positions(data: bytes) -> list[int]:
+    """Where each batch begins, and the last one ends: an active segment may go on with zeros."""
+    found = [0]
+    while length := struct.unpack_from(">i", data + bytes(12), found[-1] + 8)[0]:
+        found.append(found[-1] + 12 + length)
+    return found
+
+
+def stored(node: int, topic: str) -> bytes:
+    with open(first_segment(node, topic), "rb") as f:
+        data = f.read()
+    return data[:positions(data)[-1]]
+
+
+def damage(node: int, topic: str, index: int, at: int) -> None:
+    data = stored(node, topic)
+    position = positions(data)[index] + at
+    with open(first_segment(node, topic), "r+b") as f:
+        f.seek(position)
+        f.write(bytes([data[position] ^ 0x40]))
+
+
+def logged(node: int, event: str, topic: str) -> bool:
+    return " %s topic=%s " % (event, topic) in cluster.brokers[node].text()
+
+
+def in_sync(topic: str) -> set[int]:
+    return set(routes.ask_any("Metadata", 9, {"topics": [{"name": topic}]})["topics"][0]["partitions"][0]["isrNodes"])
+
+
+def read(node: int, topic: str, offset: int) -> int:
+    """Fetches one batch as a consumer, from any replica.  Returns the error code."""
+    response = routes.ask(node, "Fetch", 11, {"replicaId": -1, "maxBytes": 1 << 20, "sessionEpoch": -1, "topics": [
+        {"topic": topic, "partitions": [{"partition": 0, "currentLeaderEpoch": -1, "fetchOffset": offset, "partitionMaxBytes": 1}]}]})
+    return response["responses"][0]["partitions"][0]["errorCode"]
+
+
+def is_repaired(node: int, topic: str, offset: int, healthy: bytes) -> bool:
+    read(node, topic, offset)
+    return stored(node, topic) == healthy
+
+
+def everything(topic: str) -> list[bytes]:
+    return eventually(lambda: routes.to(routes.leader(topic, 0)).read_all(topic))
+
+
+def reassign(topic: str, replicas: list[int]) -> None:
+    response = routes.ask_any("AlterPartitionReassignments", 0, {"timeoutMs": 10000, "topics": [
+        {"name": topic, "partitions": [{"partitionIndex": 0, "replicas": replicas}]}]})
+    assert response["responses"][0]["partitions"][0]["errorCode"] == 0, response
+
+
+def a_follower_repairs_itself_after_a_read() -> None:
+    healthy = filled("follower", [1, 2])
+    damage(2, "follower", 3, HEADER)
+    eventually(lambda: is_repaired(2, "follower", 3, healthy))
+    produce("follower", b"more")
+    eventually(lambda: in_sync("follower") == {1, 2})
+
+
+def a_new_follower_waits_for_its_leaders_repair() -> None:
+    healthy = filled("copied", [1, 2])
+    damage(1, "copied", 20, VALUE)
+    reassign("copied", [1, 2, 3])
+    eventually(lambda: in_sync("copied") == {1, 2, 3} and stored(1, "copied") == healthy)
+    assert stored(3, "copied") == healthy
+
+
+def replicas_damaged_in_different_places_repair_each_other() -> None:
+    healthy = filled("both", [1, 2])
+    damage(1, "both", 5, VALUE)
+    damage(2, "both", 6, VALUE)
+    eventually(lambda: is_repaired(1, "both", 5, healthy) & is_repaired(2, "both", 6, healthy))
+    assert everything("both") == VALUES
+
+
+def damage_without_a_good_copy_costs_no_other_record() -> None:
+    filled("lost", [1, 2])
+    for node in 1, 2:
+        damage(node, "lost", 5, VALUE)
+    damaged = stored(1, "lost")
+    eventually(lambda: [read(1, "lost", 5)] and logged(1, "replica.repair.failed", "lost") and logged(2, "replica.repair.failed", "lost"))
+    produce("lost", b"more")
+    assert stored(1, "lost") == stored(2, "lost") == damaged
+    assert eventually(lambda: routes.to(routes.leader("lost", 0)).read_all("lost", offset=6))[:34] == VALUES[6:]
+
+
+def a_kill_before_the_repair_truncates_nothing() -> None:
+    healthy = filled("killed", [1, 2])
+    damage(1, "killed", 5, VALUE)
+    damage(2, "killed", 5, VALUE)
+    eventually(lambda: [read(1, "killed", 5)] and logged(1, "replica.repair.failed", "killed"))
+    cluster.brokers[1].kill()
+    damage(2, "killed", 5, VALUE)  # the same bit again: this copy is healthy now
+    routes.forget()
+    cluster.brokers[1].start()
+    assert len(stored(1, "killed")) == len(healthy)
+    eventually(lambda: is_repaired(1, "killed", 5, healthy))
+    assert everything("killed") == VALUES
+
+
+def compaction_goes_on_after_a_repair() -> None:
+    filled("compacted", [2, 3], {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.01", "segment.bytes": "1048576"})
+    damage(3, "compacted", 5, VALUE)
+    for _ in range(25):
+        produce("compacted", b"x" * 50000, b"0007")
+    eventually(lambda: logged(3, "replica.repaired", "compacted") and len(stored(3, "compacted")) < 200000)
+    assert [value for _, _, value in parse_batches(stored(3, "compacted"))][:39] == VALUES[:7] + VALUES[8:]
+
+
+def a_coordinator_loads_the_repaired_offsets() -> None:
+    routes.ask_coordinator("g", GROUP, "OffsetCommit", 7, {"groupId": "g", "generationIdOrMemberEpoch": -1, "memberId": "", "topics": [
+        {"name": "both", "partitions": [{"partitionIndex": 0, "committedOffset": 7, "committedLeaderEpoch": -1}]}]},
+        lambda response: response["topics"][0]["partitions"][0]["errorCode"])
+    first = routes.coordinator("g", GROUP)
+    eventually(lambda: len(in_sync("__consumer_offsets")) == 3 and len({stored(node, "__consumer_offsets") for node in (1, 2, 3)}) == 1)
+    at = stored(first, "__consumer_offsets").index(struct.pack(">qi", 7, -1)) + 7
+    for node in {1, 2, 3} - {first}:
+        damage(node, "__consumer_offsets", 0, at)
+    cluster.brokers[first].stop()
+    routes.forget()
+    cluster.brokers[first].start()
+    assert eventually(lambda: committed_offset(routes, "g", "both"), 90) == 7
+
+
+def a_tiered_topic_gets_no_log() -> None:
+    create("tiered", [1], {"remote.storage.enable": "true"})
+    eventually(lambda: logged(1, "topic.tiered", "tiered"))
+    assert not glob.glob(os.path.join(cluster.brokers[1].dir, "tiered-*"))
+
+
+def apache_kafka_supplies_the_batches() -> None:
+    cluster.add_apache(4)
+    healthy = filled("mixed", [1, 4])
+    eventually(lambda: in_sync("mixed") == {1, 4})
+    damage(1, "mixed", 5, VALUE)
+    eventually(lambda: is_repaired(1, "mixed", 5, healthy))
+
+
+cluster = Cluster()
+with open(cluster.controllers[0].config, "a") as config:
+    config.write("remote.log.storage.system.enable=true\n")
+with cluster:
+    for node_id in 1, 2, 3:
+        cluster.add(node_id, SETTINGS).start()
+    routes = Routes(cluster)
+    run(a_follower_repairs_itself_after_a_read, a_new_follower_waits_for_its_leaders_repair,
+        replicas_damaged_in_different_places_repair_each_other, damage_without_a_good_copy_costs_no_other_record,
+        a_kill_before_the_repair_truncates_nothing, compaction_goes_on_after_a_repair,
+        a_coordinator_loads_the_repaired_offsets, a_tiered_topic_gets_no_log, apache_kafka_supplies_the_batches)
