@@ -68,3 +68,12 @@ def remove_partitions(disks: list[str], topic: str) -> None:
 def garble_topic_ids(disks: list[str], topic: str) -> None:
     for folder in partition_folders(disks, topic):
         overwrite(os.path.join(folder, "partition.metadata"), 0, b"\xff" * 20)
+
+
+def garble_batches(disks: list[str], topic: str) -> None:
+    """Changes the last bytes of a batch in the middle of the first segment of each partition."""
+    for folder in partition_folders(disks, topic):
+        segment = min(glob.glob(os.path.join(folder, "*.log")))
+        positions = batch_positions(segment)
+        if len(positions) > 2:
+            overwrite(segment, positions[len(positions) // 2] - 4, b"\xff" * 4)

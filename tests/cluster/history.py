@@ -11,8 +11,8 @@ from transactions import fetch, read_committed
 
 
 def read_replica(routes: Routes, node_id: int, topic: str, partition: int) -> bytes:
-    """Every batch that consumers may see there, byte for byte."""
-    data, offset = b"", 0
+    """Every batch below the high watermark that the replica has at the first fetch, byte for byte."""
+    data, offset, end = b"", 0, None
     while True:
         answer = routes.ask(node_id, "Fetch", 12, {
             "replicaId": -1, "maxWaitMs": 0, "minBytes": 0, "maxBytes": 16 << 20, "topics": [
@@ -28,9 +28,10 @@ def read_replica(routes: Routes, node_id: int, topic: str, partition: int) -> by
             offset = base + struct.unpack_from(">i", records, at + 23)[0] + 1
             at += 12 + length
         data += records[:at]
-        if at == 0:
-            assert offset == part["highWatermark"], (offset, part["highWatermark"])
+        end = part["highWatermark"] if end is None else end
+        if offset >= end:
             return data
+        assert at > 0, "%s-%d at %d: no records at offset %d, below the high watermark %d" % (topic, partition, node_id, offset, end)
 
 
 def first_difference(a: list, b: list) -> str:
@@ -91,9 +92,11 @@ def check_transactions(routes: Routes, workers: list[Transactions]) -> list[str]
     return faults
 
 
-def check_replicas(routes: Routes, topic: str, partitions: int, nodes: list[int]) -> list[str]:
-    """All replicas have the same bytes, as soon as they know the same high watermark."""
+def check_replicas(routes: Routes, topic: str, partitions: int, nodes: list[int], growing: bool = False) -> list[str]:
+    """All replicas have the same bytes, as soon as they know the same high watermark. growing: writes go on, so the ends may differ."""
     for partition in range(partitions):
         replicas = [read_replica(routes, node_id, topic, partition) for node_id in nodes]
+        if growing:
+            replicas = [data[:min(map(len, replicas))] for data in replicas]
         assert len(set(replicas)) == 1, "the replicas of %s-%d differ; their sizes are %s" % (topic, partition, [len(data) for data in replicas])
     return []

@@ -18,6 +18,7 @@ from nodes import Cluster, eventually, free_ports
 from routes import RoamingRoutes
 
 BROKERS = (1, 2, 3)
+WRITING_BROKER = 1  # appends with pwritev; the others copy into mapped files
 SETTINGS = ["offsets.topic.replication.factor=3", "transaction.state.log.replication.factor=3", "auto.create.topics.enable=false",
             "replica.lag.time.max.ms=3000", "replica.fetch.backoff.ms=200", "initial.broker.registration.timeout.ms=600000"]
 RARE_DELAYS = "coordinator=1-20@5,marker=1-20@5,shard-load=0-50,image=1-10@10"  # during all faults
@@ -58,6 +59,8 @@ class Daemon(nodes.Broker):
         self.port, self.expected, self.log_start = self.fixed_port, False, 0
         self.disks = [os.path.join(self.dir, "disk%d" % (i + 1)) for i in range(disks)]
         self.settings.append("log.dirs=" + ",".join(self.disks))
+        if node_id == WRITING_BROKER:
+            self.settings.append("penstock.log.map.landing.enable=false")
         self.environment["PENSTOCK_FAULTS"] = self.dir + ".faults"
         self.environment["PENSTOCK_DELAYS"] = RARE_DELAYS
         with open(self.dir + ".faults", "w+b") as f:
@@ -188,9 +191,9 @@ class Testbed:
         """Every broker has to say so: the metadata of a single one may be stale."""
         def in_sync() -> bool:
             for node_id in BROKERS:
-                behind = ["%s-%d has leader %d and ISR %s" % (*key, part["leaderId"], part["isrNodes"])
+                behind = ["%s-%d has leader %d, ISR %s, offline %s" % (*key, part["leaderId"], part["isrNodes"], part["offlineReplicas"])
                           for key, part in self.partitions(node_id).items()
-                          if len(part["isrNodes"]) < len(part["replicaNodes"]) or part["leaderId"] < 0]
+                          if len(part["isrNodes"]) < len(part["replicaNodes"]) or part["leaderId"] < 0 or part["offlineReplicas"]]
                 assert not behind, "broker %d says: %s" % (node_id, ", ".join(behind[:4]))
             return True
         self.wait(in_sync, "all replicas to be in sync")

@@ -10,12 +10,12 @@ import time
 from collections.abc import Callable, Iterator
 
 import disks
-from history import check_floods
+from history import check_floods, check_replicas
 from links import Link
 from load import Flood, NewTopics, Writer
 from nodes import SESSION_MS, Cluster
 from routes import TXN
-from testbed import BROKERS, RARE_DELAYS, Daemon, Testbed, Violation
+from testbed import BROKERS, RARE_DELAYS, WRITING_BROKER, Daemon, Testbed, Violation
 
 SESSION_SECONDS = SESSION_MS / 1000
 FAULTS: dict[str, str] = {}  # the name of each fault, and what it needs besides processes
@@ -78,9 +78,9 @@ class Faults:
     def shuffled(self) -> list[int]:
         return self.random.sample(BROKERS, len(BROKERS))
 
-    def victim(self) -> Daemon:
+    def victim(self, node_id: int | None = None) -> Daemon:
         """One of our brokers, which is often made the leader of everything first."""
-        node_id = self.random.choice(sorted(self.bed.daemons))
+        node_id = node_id or self.random.choice(sorted(self.bed.daemons))
         if self.choose(True, False):
             self.bed.make_leader(node_id)
         return self.bed.daemons[node_id]
@@ -341,6 +341,15 @@ class Faults:
         self.lose_tails(self.choose(True, False), False)
 
     @fault()
+    def damaged_batch(self) -> None:
+        """Bytes change in the middle of a log, where no start looks. Once the batch is read, the replica has to repair itself."""
+        victim = self.victim()
+        self.come_back(victim, True, False, lambda: disks.garble_batches(victim.disks, "plain"))
+        self.bed.wait_until_in_sync()
+        for found in self.bed.verdict(lambda: check_replicas(self.bed.routes, "plain", len(self.writers()), list(BROKERS), growing=True)):
+            raise Violation(found)
+
+    @fault()
     def outage_empty_disk(self) -> None:
         self.replace_disks(True)
 
@@ -373,10 +382,11 @@ class Faults:
 
     @fault()
     def full_disk(self) -> None:
-        victim = self.victim()
+        """Writes to segments fail, or all writes do. A broker that maps its segments would go on in the space that it has allocated."""
+        victim = self.victim(WRITING_BROKER)
         say("the disks of broker %d are full" % victim.node_id)
         victim.expected = False
-        victim.fail("pwritev", victim.dir + "/", "ENOSPC")
+        victim.fail("pwritev", victim.dir + self.choose("/*.log", "/"), "ENOSPC")
         self.serving("while the disks of broker %d are full" % victim.node_id)
         self.take_down(victim.node_id, False)
         say("start it with full disks")

@@ -1,0 +1,112 @@
+#!/usr/bin/env python3
+"""Takes the fixes for lost records and stalled partitions out of the daemon, one at a time: the chaos run has to fail for each.
+
+Run it after `make build/release/penstockd-faults build/release/penstock`, whenever the chaos run changes. It compiles one source
+file for each mutant and injects only the fault that finds it. --control runs the same faults with the unchanged daemon."""
+import argparse
+import os
+import pathlib
+import re
+import shlex
+import subprocess
+import sys
+import tempfile
+import time
+from typing import NamedTuple
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+LIBRARIES = "-lssl -lcrypto -lz -llz4 -lzstd -lsnappy -lpcre2-8 -levent_core -levent_extra -levent_openssl".split()
+IS_LED = "atomic_load(&partition->has_followers)"
+
+
+class Mutant(NamedTuple):
+    fault: str
+    source: str
+    old: str
+    new: str
+    symptom: str  # a regular expression: any other violation does not count
+
+
+LOSS = r"error 45|were acknowledged|was acknowledged|are lost|was committed|log differs"
+MUTANTS = {
+    "Produce reads the role after the append": Mutant(
+        "move_leaders_delayed", "broker/api/produce.c", "wanted.replicated &= produce->acks == ACKS_ALL;",
+        "wanted.replicated &= produce->acks == ACKS_ALL && %s;" % IS_LED, LOSS),
+    "a coordinator reads the role after the append": Mutant(
+        "move_leaders_delayed", "broker/coordinator/slot_log.c", "promise = partition_promise_of(append);",
+        "promise = partition_promise_of(append); promise.replicated &= %s;" % IS_LED, LOSS + "|was torn|transaction is open"),
+    "a marker reads the role after the append": Mutant(
+        "move_leaders_delayed", "broker/coordinator/marker.c", "*ret_promise = partition_promise_of(&append);",
+        "*ret_promise = partition_promise_of(&append); ret_promise->replicated &= %s;" % IS_LED, LOSS + "|was aborted|transaction is open"),
+    "coordinators get a new image late": Mutant(
+        "new_topics", "broker/membership.c", "metadata_subscribe_early(", "metadata_subscribe(", "read_committed returns"),
+    "a restart keeps its incarnation": Mutant(
+        "outage_old_disk", "broker/metadata/quorum_member.c", "member->incarnation = uuid_random();",
+        "member->incarnation = (struct uuid){{1, (uint8_t)member->settings.node_id}};", LOSS),
+    "a new disk stays empty": Mutant(
+        "empty_disk", "broker/log/log_loading.c", "return manager->env.replicated && log_manager_is_complete(manager);", "return false;",
+        "to be in sync"),
+    "a clean shutdown counts although the logs are shorter": Mutant(
+        "outage_damaged_after_stop", "broker/replicas.c", "if (loss == LOG_LOSS_NONE ||", "if (true ||", LOSS),
+    "a clean shutdown counts although partitions are missing": Mutant(
+        "outage_removed_partitions", "broker/replicas.c", "if (loss == LOG_LOSS_NONE ||", "if (loss == LOG_LOSS_NONE || loss == LOG_LOSS_FOLDER ||", LOSS),
+    "a replica leads although it cannot be opened": Mutant(
+        "outage_unreadable_partitions", "broker/replica_marks.c", "if (condition->is_unopened)", "if (false)", "cannot open"),
+    "a leader with a full disk stays": Mutant(
+        "full_disk", "broker/replica_marks.c", "(!condition->is_full && !condition->is_damaged)", "!condition->is_damaged", "are full"),
+}
+
+
+def mutate(mutant: Mutant) -> str:
+    """Line breaks in the source do not matter."""
+    pattern = r"\s+".join(re.escape(word) for word in mutant.old.split())
+    changed, count = re.subn(pattern, lambda _: mutant.new, (ROOT / mutant.source).read_text(encoding="utf-8"))
+    if count != 1:
+        sys.exit("%s contains this %d times instead of once; update the mutant: %s" % (mutant.source, count, mutant.old))
+    return changed
+
+
+def build(text: str, folder: pathlib.Path, objects: pathlib.Path) -> None:
+    """The changed file comes before the archives, so the linker leaves out the original."""
+    (folder / "mutant.c").write_text(text, encoding="utf-8")
+    (folder / "penstock").symlink_to(objects / "penstock")
+    subprocess.run([*shlex.split(os.environ.get("CC", "cc")), "-std=c11", "-D_GNU_SOURCE", "-O1", "-w", "-I.", "-I%s/gen" % objects,
+                    '-DPENSTOCK_VERSION="mutant"', "-o", folder / "penstockd-faults", folder / "mutant.c", objects / "broker/main.o",
+                    *sorted((objects / "tests/faults").glob("*.o")), objects / "libbroker.a", objects / "libbase.a", "-pthread", *LIBRARIES],
+                   cwd=ROOT, check=True)
+
+
+def inject(fault: str, daemon: pathlib.Path, folder: pathlib.Path, options: argparse.Namespace) -> tuple[int, str]:
+    """Returns the exit status of the run and its violations, or the end of its output."""
+    run = subprocess.run([ROOT / "tests/cluster/run", "--build", daemon, "--controllers", "1", "--seed", str(options.seed), "--faults", fault,
+                          "--patience", str(options.patience)], env=dict(os.environ, PENSTOCK_TMP=str(folder)),
+                         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    return run.returncode, "; ".join(re.findall(r"^VIOLATION: (.*)", run.stdout, re.M)) or run.stdout.strip().splitlines()[-1]
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--build", type=pathlib.Path, default=ROOT / "build/release")
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--patience", type=int, default=25)
+    parser.add_argument("--control", action="store_true", help="change nothing: every run has to pass")
+    parser.add_argument("words", nargs="*", help="only the mutants whose names contain one of these")
+    options = parser.parse_args()
+    chosen = {name: (mutant, mutate(mutant)) for name, mutant in MUTANTS.items() if any(word in name for word in options.words or [""])}
+    wrong = 0
+    for name, (mutant, text) in chosen.items():
+        begun = time.monotonic()
+        with tempfile.TemporaryDirectory(prefix="penstock-mutant-") as path:
+            folder = pathlib.Path(path)
+            if not options.control:
+                build(text, folder, options.build.resolve())
+            status, outcome = inject(mutant.fault, options.build if options.control else folder, folder, options)
+        good = status == 0 if options.control else status == 1 and re.search(mutant.symptom, outcome) is not None
+        wrong += not good
+        verdict = ("passed" if good else "FAILED") if options.control else "found" if good else "NOT FOUND"
+        print("%s: %s (%s, %.0f s)\n    %s" % (verdict, name, mutant.fault, time.monotonic() - begun, outcome[:250]), flush=True)
+    return 1 if wrong else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
