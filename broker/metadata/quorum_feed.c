@@ -127,6 +127,12 @@ static enum pst_status apply_snapshot(struct md_quorum *quorum, struct snapshot_
 {
     enum pst_status status;
 
+    /* The controllers have lost the history that the copy on disk is from.  It would pass for the newest one.
+     */
+    if (id.offset < quorum->copied_offset) {
+        snapshot_file_drop_older(quorum->md.settings.files, quorum->copy_dir, quorum->copied_offset + 1);
+        quorum->copied_offset = -1;
+    }
     image_change_end(&quorum->replay.change); /* perhaps of a transaction that the snapshot has passed */
     quorum->is_changing = false;
     quorum->replay.in_transaction = false;

@@ -516,6 +516,12 @@ static void a_copy_of_another_history_is_thrown_away(void **state)
     open_quorum(f);
     wait_for_topic(f, "new");
     assert_false(has_topic(f, "e"));
+    close_quorum(f);
+    for (uint8_t i = 10; i < 16; i++) /* the new log grows beyond the end of the old one */
+        controller_add_topic(&f->controller, (const char[]){(char)('a' + i), '\0'}, i);
+    open_quorum(f);
+    wait_for_topic(f, "p");
+    assert_false(has_topic(f, "e"));
 }
 
 static bool comes_to_fenced(struct fixture *f, bool fenced)
