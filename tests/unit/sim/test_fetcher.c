@@ -4,6 +4,7 @@
 #include "broker/replication/fetcher.h"
 #include "broker/replication/limits.h"
 #include "broker/topic/registry.h"
+#include "common/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "tests/sim/inline_workers.h"
@@ -50,7 +51,9 @@ enum follow_outcome partition_follow(struct partition *partition, const struct f
 {
     if (answer->asker != askers[partition->index])
         return FOLLOW_WHEN_TOLD;
-    return answer->error == KAFKA_OFFSET_OUT_OF_RANGE ? FOLLOW_ANEW : FOLLOW_ON;
+    if (answer->error == KAFKA_OFFSET_OUT_OF_RANGE)
+        return FOLLOW_ANEW;
+    return answer->error == KAFKA_NONE ? FOLLOW_ON : FOLLOW_LATER;
 }
 
 enum follow_outcome partition_follow_ends(struct partition *partition, const void *asker,
@@ -452,6 +455,38 @@ static void partitions_take_turns_without_a_session(void **state)
     assert_int_equal(fetch_asked()->topics[0].partitions[0].partition, 1);
 }
 
+/* Responds with `error` until the partition has been requested `times` times; returns the number of log
+ * lines. */
+static unsigned count_error_lines(struct stage *stage, int16_t error, unsigned times)
+{
+    FILE *log = tmpfile();
+    char line[512];
+    unsigned count = 0;
+
+    logger_set_fd(fileno(log));
+    for (unsigned i = 0; i < times; i++) {
+        answer_fetch(stage, KAFKA_NONE, 0, error);
+        wait_ms(stage, PAUSE_MAX_MS);
+    }
+    logger_set_fd(2);
+    rewind(log);
+    while (fgets(line, sizeof line, log) != NULL)
+        count +=
+            strstr(line, "replication.fetch.failed") != NULL && strstr(line, kafka_error_name(error)) != NULL;
+    fclose(log);
+    return count;
+}
+
+static void an_error_of_a_partition_is_logged_once(void **state)
+{
+    struct stage *stage = *state;
+
+    assert_int_equal(count_error_lines(stage, KAFKA_NOT_LEADER_OR_FOLLOWER, 3), 0);
+    assert_int_equal(count_error_lines(stage, KAFKA_NOT_LEADER_OR_FOLLOWER, 20), 1);
+    assert_int_equal(count_error_lines(stage, KAFKA_NONE, 1), 0);
+    assert_int_equal(count_error_lines(stage, KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE, 3), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -467,6 +502,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_role_that_is_put_off_is_asked_for_again, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(only_a_lagging_replica_is_throttled, open_stage, close_stage),
         cmocka_unit_test_setup_teardown(partitions_take_turns_without_a_session, open_stage, close_stage),
+        cmocka_unit_test_setup_teardown(an_error_of_a_partition_is_logged_once, open_stage, close_stage),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
