@@ -63,6 +63,8 @@ static enum follow_outcome cut_log(struct partition *partition, struct log *log,
                   partition->index, offset, pst_status_text(status));
         return status == PST_OFFLINE || status == PST_IO ? FOLLOW_WHEN_TOLD : FOLLOW_LATER;
     }
+    if (log_offsets(log).end < offset) /* it stopped at damage, and may have dropped acknowledged records */
+        partition_set_incomplete(partition);
     pthread_mutex_lock(&partition->lock);
     replication_note_cut(&partition->replication, log_offsets(log).end);
     pthread_mutex_unlock(&partition->lock);

@@ -303,7 +303,31 @@ static void a_lost_lead_ends_promises_and_cuts_the_log(void **state)
     all_fetch(4);
     assert_int_equal(kept.error, KAFKA_NONE);
     assert_int_equal(log_offsets(logs[0].log).end, 7);
+    assert_int_equal(partitions[0]->faults, 0);
     expect_equal_logs();
+}
+
+static void a_truncation_that_stops_at_damage_withdraws_the_replica(void **state)
+{
+    static struct sent kept, lost;
+    char path[300];
+    FILE *segment;
+
+    (void)state;
+    assert_int_equal(produce(0, 2, &kept), APPEND_OK);
+    all_fetch(2);
+    assert_int_equal(produce(0, 2, &lost), APPEND_OK);
+    snprintf(path, sizeof path, "%s/%020d.log", logs[0].path, 0);
+    segment = fopen(path, "r+");
+    fseek(segment, offsetof(struct record_batch_header, magic), SEEK_SET);
+    fputc(9, segment);
+    fclose(segment);
+    elect(1);
+    hear(1);
+    hear(0);
+    assert_int_equal(fetch(0), FOLLOW_ON);
+    assert_int_equal(log_offsets(logs[0].log).end, 0);
+    assert_int_equal(partitions[0]->faults, PARTITION_INCOMPLETE);
 }
 
 static void a_laggard_is_given_up_once_the_controller_agrees(void **state)
@@ -679,6 +703,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_promise_ends_in_time, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_new_epoch_of_the_same_leader_keeps_promises, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_lost_lead_ends_promises_and_cuts_the_log, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_truncation_that_stops_at_damage_withdraws_the_replica, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_laggard_is_given_up_once_the_controller_agrees, set_up, tear_down),
         cmocka_unit_test_setup_teardown(operators_see_who_lags, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_follower_knows_what_it_lacks, set_up, tear_down),
