@@ -168,7 +168,7 @@ static void check_replica_dir(struct partition *partition, void *arg)
             (struct metadata_directory_assignment){partition->topic_id, partition->index, wanted};
 }
 
-static void end_settling(struct replica_dirs *dirs, const char *error)
+static void report_dirs_settled(struct replica_dirs *dirs, const char *error)
 {
     void (*settled)(void *arg, const char *error) = dirs->settled;
 
@@ -200,7 +200,7 @@ static void run_dirs_pass(struct replica_dirs *dirs)
         return;
     }
     dirs->last_error = KAFKA_NONE;
-    end_settling(dirs, NULL);
+    report_dirs_settled(dirs, NULL);
 }
 
 static void run_dirs_job(struct worker_job *job)
@@ -228,7 +228,8 @@ static void dirs_assigned(struct metadata_intent *intent)
         LOG_WARN("partition.place", "reason=\"%s\" effect=\"the broker tries again\"", intent->error_text);
     dirs->last_error = intent->error;
     if (intent->error != KAFKA_NONE)
-        end_settling(dirs, intent->error_text != NULL ? intent->error_text : kafka_error_text(intent->error));
+        report_dirs_settled(dirs, intent->error_text != NULL ? intent->error_text
+                                                             : kafka_error_text(intent->error));
     else if (has_more || dirs->env->peers != NULL)
         queue_dirs_pass(dirs);
 }

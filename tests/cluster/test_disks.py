@@ -137,10 +137,25 @@ def the_last_leader_with_an_empty_disk_waits_for_an_unclean_election() -> None:
     leads_with_all_records("last")
 
 
+def an_operator_can_accept_the_loss() -> None:
+    """The other replica's broker never comes back."""
+    create("gone", (1, 2))
+    cluster.brokers[2].kill()
+    eventually(lambda: state("gone")["isrNodes"] == [1])
+    stop(1)
+    os.truncate(segments("gone")[-1], 0)
+    start(1)
+    elect("gone", UNCLEAN)
+    assert state("gone")["leaderId"] == -1
+    routes.ask(1, "IncrementalAlterConfigs", 1, {"resources": [{"resourceType": 2, "resourceName": "gone", "configs": [
+        {"name": "unclean.leader.election.enable", "configOperation": 0, "value": "true"}]}]})
+    eventually(lambda: state("gone")["leaderId"] == 1)  # as the last known leader, without a request for an election
+
+
 with Cluster() as cluster:
     one = cluster.add(1, ["log.dirs=" + ",".join(DISKS)]).start()
     cluster.add(2).start()
     cluster.add(3).start()
     routes = Routes(cluster)
     run(damage_after_a_clean_stop_does_not_spread, an_old_copy_is_not_elected, a_new_or_removed_disk_is_made_up_for,
-        the_last_leader_with_an_empty_disk_waits_for_an_unclean_election)
+        the_last_leader_with_an_empty_disk_waits_for_an_unclean_election, an_operator_can_accept_the_loss)
