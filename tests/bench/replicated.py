@@ -220,7 +220,7 @@ def measure(part: str, options: argparse.Namespace, conditions: Conditions, rdka
         clusters[-1].start()
     loads = {BULK: lambda three: bulk_load(three, rdkafka, count), STEADY: lambda three: steady_load(three, count // 200)}
     if not options.no_kafka:  # a fast steady load first, so that the JIT compiler sees enough small requests
-        series.attempt("kafka, a fast steady load", steady_load, clusters[-1], count // 10, 3000)
+        series.attempt("kafka, a fast steady load", steady_load, clusters[-1], count // 20, 3000)
         series.warm_up({name: functools.partial(load, clusters[-1]) for name, load in loads.items()})
     if part == FAILURES:
         loads = {FAILURES: lambda three: failures_load(three, rdkafka, count)}
