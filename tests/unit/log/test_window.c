@@ -2,6 +2,7 @@
 #include "broker/log/landing.h"
 #include "broker/log/log_internal.h"
 #include "broker/log/window_budget.h"
+#include "protocol/record_batch.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/temp_dir.h"
 
@@ -209,6 +210,32 @@ static void a_slow_log_is_mapped_from_its_third_append_on(void **state)
         expect_all_records(&fixture);
         log_fixture_free(&fixture);
     }
+}
+
+static void a_follower_appends_through_its_window(void **state)
+{
+    struct log_fixture fixture;
+    uint32_t size;
+    uint8_t *bytes = batch_make(&small, &size);
+
+    (void)state;
+    init_mapped(&fixture);
+    log_fixture_open(&fixture, true, 0);
+    log_follow(fixture.log);
+    for (int i = 0; i < 100; i++) {
+        struct log_replicated append = {.bytes = bytes, .size_bytes = size};
+
+        record_batch_set_offsets(bytes, log_offsets(fixture.log).end, 0);
+        log_append_replicated(fixture.log, &append);
+        assert_int_equal(append.outcome, APPEND_OK);
+        assert_int_equal(log_is_mapped(fixture.log), i >= 2);
+        pass_time(&fixture, 50);
+    }
+    log_fixture_close(&fixture);
+    log_fixture_open(&fixture, true, 400);
+    assert_int_equal(log_fixture_read_all(&fixture), 400);
+    free(bytes);
+    log_fixture_free(&fixture);
 }
 
 static void a_mapping_is_replaced_at_the_end_of_its_span_and_of_a_segment(void **state)
@@ -548,6 +575,7 @@ int main(void)
         cmocka_unit_test(both_landings_mixed_leave_the_bytes_of_written_ones_alone),
         cmocka_unit_test(a_kill_with_a_mapped_tail_leaves_a_log_that_recovers),
         cmocka_unit_test(a_slow_log_is_mapped_from_its_third_append_on),
+        cmocka_unit_test(a_follower_appends_through_its_window),
         cmocka_unit_test(a_mapping_is_replaced_at_the_end_of_its_span_and_of_a_segment),
         cmocka_unit_test(the_window_grows_and_shrinks_with_the_rate),
         cmocka_unit_test(a_quiet_log_gives_back_its_window_and_is_cut_to_its_last_batch),
