@@ -14,7 +14,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <sys/utsname.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
@@ -24,7 +23,6 @@ struct log_dir {
     int lock_fd;
     bool has_meta;
     bool can_map;
-    bool large_folios;
     struct meta_properties meta;
     void (*failed)(struct log_dir *dir, const char *text, void *arg);
     void *failed_arg;
@@ -107,33 +105,16 @@ static void explain_lock(char **ret_text, const char *path, int error)
         explain_log_dir(ret_text, path, "cannot write there", strerror(error));
 }
 
-static bool kernel_is_from(unsigned major, unsigned minor)
-{
-    struct utsname kernel;
-    unsigned ours, ours_minor;
-
-    return uname(&kernel) == 0 && sscanf(kernel.release, "%u.%u", &ours, &ours_minor) == 2 &&
-           (ours > major || (ours == major && ours_minor >= minor));
-}
-
 static void look_at_file_system(struct log_dir *dir)
 {
-    /* Where a page once populated may be stored to: what copies on write allocates again, elsewhere.  And
-     * since which Linux written files have large folios there; 0: they have none. */
-    static const struct {
-        unsigned long type;
-        unsigned major, minor;
-    } known[] = {{0xEF53 /* ext4 */, 6, 16}, {0x58465342 /* XFS */, 6, 6}, {0x01021994 /* tmpfs */, 0, 0}};
+    /* These overwrite an allocated block in place; a file system that copies on write allocates again. */
+    static const unsigned long mappable[] = {0xEF53 /* ext4 */, 0x58465342 /* XFS */, 0x01021994 /* tmpfs */};
     struct statfs info;
 
     if (statfs(dir->path, &info) != 0)
         return;
-    for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
-        if ((unsigned long)info.f_type != known[i].type)
-            continue;
-        dir->can_map = true;
-        dir->large_folios = known[i].major != 0 && kernel_is_from(known[i].major, known[i].minor);
-    }
+    for (size_t i = 0; i < sizeof mappable / sizeof mappable[0]; i++)
+        dir->can_map |= (unsigned long)info.f_type == mappable[i];
 }
 
 enum pst_status log_dir_open(const struct file_ops *files, const char *path, struct log_dir **ret,
@@ -303,11 +284,6 @@ bool log_dir_is_offline(const struct log_dir *dir)
 bool log_dir_can_map(const struct log_dir *dir)
 {
     return dir->can_map;
-}
-
-bool log_dir_has_large_folios(const struct log_dir *dir)
-{
-    return dir->large_folios;
 }
 
 enum pst_status log_dir_space(const struct log_dir *dir, int64_t *ret_total_bytes, int64_t *ret_free_bytes)

@@ -52,8 +52,6 @@ const char *log_dir_reason(const struct log_dir *dir);
 /* False: a copy-on-write or unknown-to-be-safe file system, where a prefaulted page may still fault: appends
  * are written, never mapped.  Decided at opening. */
 bool log_dir_can_map(const struct log_dir *dir);
-/* Whether a large write gets large pages in the cache, in which smaller ones are cheaper later. */
-bool log_dir_has_large_folios(const struct log_dir *dir);
 
 /* Looks whether reserve_bytes are free, on a small file system no more than percent_max of it.  Below, the
  * appends of clients are refused (log_dir_is_full) until a tenth more than that is free again.  Each change
