@@ -45,7 +45,7 @@ void sim_window_step(struct log_fixture *fixture, struct dice *dice)
     uint32_t roll = dice_roll(dice, fixture->env.map_landing ? 3 : 6);
 
     if (roll >= 2) { /* appending that much would make every crash slow */
-        fixture->log->rate.second_bytes += HUGE_WINDOW_BYTES_MIN;
+        fixture->log->rate.second_bytes += 4 * HUGE_PAGE_BYTES;
         return;
     }
     manual_clock_advance_ms(&fixture->clock, roll == 1 ? QUIET_MS : 1000);
