@@ -25,12 +25,12 @@
 
 #define APPENDS_AHEAD      4
 
-static int64_t larger(int64_t a, int64_t b)
+static int64_t greater(int64_t a, int64_t b)
 {
     return a > b ? a : b;
 }
 
-static int64_t smaller(int64_t a, int64_t b)
+static int64_t lesser(int64_t a, int64_t b)
 {
     return a < b ? a : b;
 }
@@ -64,49 +64,48 @@ void append_rate_note(struct append_rate *rate, int64_t now_us, int64_t size_byt
     rate->sporadic = gap_us > SPORADIC_US;
     rate->started = true;
     rate->last_us = now_us;
-    rate->gap_us = larger(gap_us > QUIET_US_MAX ? 0 : gap_us, rate->gap_us - rate->gap_us / 8);
+    rate->gap_us = greater(gap_us > QUIET_US_MAX ? 0 : gap_us, rate->gap_us - rate->gap_us / 8);
     rate->second_bytes += size_bytes;
     rate->recent_bytes += size_bytes;
-    rate->append_bytes = larger(size_bytes, rate->append_bytes - rate->append_bytes / 8);
+    rate->append_bytes = greater(size_bytes, rate->append_bytes - rate->append_bytes / 8);
     rate->batch_bytes = averaged(rate->batch_bytes, size_bytes / batches);
     rate->record_bytes = averaged(rate->record_bytes, size_bytes / records);
 }
 
 bool append_rate_is_quiet(const struct append_rate *rate, int64_t now_us)
 {
-    int64_t quiet_us = smaller(larger(QUIET_GAPS * rate->gap_us, QUIET_US_MIN), QUIET_US_MAX);
+    int64_t quiet_us = lesser(greater(QUIET_GAPS * rate->gap_us, QUIET_US_MIN), QUIET_US_MAX);
 
     return now_us - rate->last_us >= quiet_us;
 }
 
 static int64_t bytes_per_second(const struct append_rate *rate)
 {
-    return larger(rate->second_bytes, rate->previous_second_bytes);
+    return greater(rate->second_bytes, rate->previous_second_bytes);
 }
 
-static int64_t dirty_bytes(const struct append_rate *rate, const struct log_config *config)
+static int64_t dirty_bytes(const struct append_rate *rate, const struct window_terms *terms)
 {
     int64_t per_second = bytes_per_second(rate);
     int64_t dirty = rate->recent_bytes / DIRTY_DIVISOR;
 
     if (per_second >= BURST_BYTES)
-        dirty = larger(dirty, per_second / 2);
+        dirty = greater(dirty, per_second / 2);
     if (per_second >= HUGE_BURST_BYTES)
-        dirty = larger(dirty, HUGE_PAGE_BYTES);
-    if (config->flush_ms < WRITEBACK_MS) /* log_tick flushes once a second at most */
-        dirty = smaller(dirty, per_second * larger(config->flush_ms, 1000) / 1000 / DIRTY_DIVISOR);
-    if (config->flush_messages < INT32_MAX)
-        dirty = smaller(dirty, config->flush_messages * rate->record_bytes / DIRTY_DIVISOR);
+        dirty = greater(dirty, HUGE_PAGE_BYTES);
+    if (terms->flush_ms < WRITEBACK_MS) /* log_tick flushes once a second at most */
+        dirty = lesser(dirty, per_second * greater(terms->flush_ms, 1000) / 1000 / DIRTY_DIVISOR);
+    if (terms->flush_messages < INT32_MAX)
+        dirty = lesser(dirty, terms->flush_messages * rate->record_bytes / DIRTY_DIVISOR);
     return dirty;
 }
 
-static bool mapping_pays(const struct append_rate *rate, const struct log_env *env,
-                         const struct log_config *config, enum window_kind current)
+static bool mapping_pays(const struct append_rate *rate, const struct window_terms *terms)
 {
-    bool mapped = current == WINDOW_SMALL_PAGES || current == WINDOW_HUGE_PAGES;
+    bool mapped = terms->current == WINDOW_SMALL_PAGES || terms->current == WINDOW_HUGE_PAGES;
 
-    return (mapped || !rate->sporadic) && config->flush_messages >= FLUSH_MESSAGES_MIN &&
-           rate->batch_bytes <= env->mapped_batch_max + (mapped ? env->mapped_batch_max / 4 : 0);
+    return (mapped || !rate->sporadic) && terms->flush_messages >= FLUSH_MESSAGES_MIN &&
+           rate->batch_bytes <= terms->mapped_batch_max + (mapped ? terms->mapped_batch_max / 4 : 0);
 }
 
 /* A log that has reached a threshold stays above it until it falls to three quarters. */
@@ -115,28 +114,26 @@ static bool reaches(int64_t bytes, int64_t threshold, bool reached)
     return bytes >= (reached ? threshold / 4 * 3 : threshold);
 }
 
-struct window_plan append_rate_plan(const struct append_rate *rate, const struct log_env *env,
-                                    const struct log_config *config, bool can_map, enum window_kind current,
-                                    int64_t allowed_bytes)
+struct window_plan append_rate_plan(const struct append_rate *rate, const struct window_terms *terms)
 {
-    int64_t most = smaller(allowed_bytes, WINDOW_BYTES_MAX);
-    int64_t dirty = dirty_bytes(rate, config);
+    int64_t most = lesser(terms->allowed_bytes, WINDOW_BYTES_MAX);
+    int64_t dirty = dirty_bytes(rate, terms);
     int64_t appends = APPENDS_AHEAD * rate->append_bytes;
     /* It ends on a huge page boundary, and so may be up to one huge page shorter. */
-    int64_t large = smaller(HUGE_PAGE_BYTES + larger(dirty / 2, appends), most);
-    bool may_be_large =
-        reaches(most, 2 * HUGE_PAGE_BYTES, current == WINDOW_HUGE_PAGES || current == WINDOW_ALLOCATED);
-    int64_t small = larger(larger(dirty, bytes_per_second(rate) / 2), larger(appends, WINDOW_BYTES_MIN));
+    int64_t large = lesser(HUGE_PAGE_BYTES + greater(dirty / 2, appends), most);
+    bool may_be_large = reaches(most, 2 * HUGE_PAGE_BYTES,
+                                terms->current == WINDOW_HUGE_PAGES || terms->current == WINDOW_ALLOCATED);
+    int64_t small = greater(greater(dirty, bytes_per_second(rate) / 2), greater(appends, WINDOW_BYTES_MIN));
 
-    if (!can_map || most < WINDOW_BYTES_MIN)
+    if (most < WINDOW_BYTES_MIN)
         return (struct window_plan){WINDOW_NONE, 0, 0};
-    if (!env->map_landing || !(env->map_always || mapping_pays(rate, env, config, current))) {
-        if (may_be_large && reaches(dirty, 2 * HUGE_PAGE_BYTES, current == WINDOW_ALLOCATED))
+    if (!terms->may_map || !(terms->map_always || mapping_pays(rate, terms))) {
+        if (may_be_large && reaches(dirty, 2 * HUGE_PAGE_BYTES, terms->current == WINDOW_ALLOCATED))
             return (struct window_plan){WINDOW_ALLOCATED, large, 0};
         return (struct window_plan){WINDOW_NONE, 0, 0};
     }
     /* Huge pages are all writable: the first store to a read-only one would split its mapping. */
-    if (may_be_large && reaches(dirty, HUGE_PAGE_BYTES, current == WINDOW_HUGE_PAGES))
+    if (may_be_large && reaches(dirty, HUGE_PAGE_BYTES, terms->current == WINDOW_HUGE_PAGES))
         return (struct window_plan){WINDOW_HUGE_PAGES, large, large};
-    return (struct window_plan){WINDOW_SMALL_PAGES, smaller(small, most), smaller(dirty, most)};
+    return (struct window_plan){WINDOW_SMALL_PAGES, lesser(small, most), lesser(dirty, most)};
 }

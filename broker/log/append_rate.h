@@ -4,7 +4,8 @@
 #ifndef PENSTOCK_BROKER_LOG_APPEND_RATE_H
 #define PENSTOCK_BROKER_LOG_APPEND_RATE_H
 
-#include "broker/log/log.h"
+#include <stdbool.h>
+#include <stdint.h>
 
 #define WINDOW_BYTES_MIN (INT64_C(32) << 10)
 #define WINDOW_BYTES_MAX (INT64_C(16) << 20) /* about 10 ms of what one event loop can receive */
@@ -32,6 +33,17 @@ enum window_kind {
     WINDOW_HUGE_PAGES,
 };
 
+/* What decides a window's kind and size, beside the rate. */
+struct window_terms {
+    bool may_map;
+    bool map_always;          /* also where writing is cheaper */
+    int64_t mapped_batch_max; /* bytes, on average */
+    int64_t flush_messages;   /* the topic's settings */
+    int64_t flush_ms;
+    int64_t allowed_bytes;    /* 0: no window at all */
+    enum window_kind current; /* a log near a threshold keeps the kind it has */
+};
+
 struct window_plan {
     enum window_kind kind;
     int64_t ahead_bytes; /* prepared beyond the end of the log */
@@ -45,10 +57,6 @@ void append_rate_note(struct append_rate *rate, int64_t now_us, int64_t size_byt
 bool append_rate_advance(struct append_rate *rate, int64_t now_us);
 /* Whether appends have paused for so long that the log gives back its window. */
 bool append_rate_is_quiet(const struct append_rate *rate, int64_t now_us);
-/* `current` is the kind of window that the log has: a log near a threshold keeps it.  The plan stays within
- * `allowed_bytes`. */
-struct window_plan append_rate_plan(const struct append_rate *rate, const struct log_env *env,
-                                    const struct log_config *config, bool can_map, enum window_kind current,
-                                    int64_t allowed_bytes);
+struct window_plan append_rate_plan(const struct append_rate *rate, const struct window_terms *terms);
 
 #endif

@@ -71,7 +71,7 @@ static int64_t small_page_bytes(void)
     return getpagesize();
 }
 
-static uint8_t *address_of(const struct window *window, int64_t position)
+static uint8_t *mapped_at(const struct window *window, int64_t position)
 {
     return window->at + (position - window->begin);
 }
@@ -84,7 +84,7 @@ uint8_t *window_place(const struct log *log, int64_t position, int64_t size_byte
         position + size_bytes + small_page_bytes() >
             atomic_load_explicit(&window->ready_to, memory_order_acquire))
         return NULL;
-    return address_of(window, position);
+    return mapped_at(window, position);
 }
 
 /* ---- on a worker ---- */
@@ -161,7 +161,7 @@ static bool map_span(struct window *window)
  * fail with EINVAL, and all pages are like that. */
 static bool populate(const struct window *window, int64_t from, int64_t to, bool writable)
 {
-    uint8_t *at = address_of(window, from);
+    uint8_t *at = mapped_at(window, from);
     size_t length = (size_t)(to - from);
     int result;
 
@@ -184,7 +184,7 @@ static bool populate_to(struct window *window, int64_t target, int64_t writable_
         to = clamp(from + HUGE_PAGE_BYTES, from, target);
         writable_to = clamp(writable_target, writable_from, to);
         if (window->kind == WINDOW_SMALL_PAGES) /* one call brings all pages into the cache */
-            (void)madvise(address_of(window, from), (size_t)(to - from), MADV_WILLNEED);
+            (void)madvise(mapped_at(window, from), (size_t)(to - from), MADV_WILLNEED);
         if (!populate(window, writable_from, writable_to, true) ||
             !populate(window, clamp(writable_to, from, to), to, false))
             return false;
@@ -200,7 +200,7 @@ static void unmap_published(struct window *window)
     int64_t to = clamp(tail_page(window), window->unmapped_to, window->end);
 
     if (to - window->unmapped_to >= UNMAP_BYTES_MIN &&
-        window->log->env.files->unmap(address_of(window, window->unmapped_to),
+        window->log->env.files->unmap(mapped_at(window, window->unmapped_to),
                                       (size_t)(to - window->unmapped_to)) == 0)
         window->unmapped_to = to;
 }
@@ -242,7 +242,7 @@ void window_close(struct window *window)
     if (window == NULL)
         return;
     if (window->at != NULL && window->unmapped_to < window->end)
-        window->log->env.files->unmap(address_of(window, window->unmapped_to),
+        window->log->env.files->unmap(mapped_at(window, window->unmapped_to),
                                       (size_t)(window->end - window->unmapped_to));
     window_budget_close(window->held_bytes);
     segment_unref(window->segment);
@@ -332,11 +332,19 @@ struct window *window_take(struct log *log)
 static struct window_plan plan_window(const struct log *log)
 {
     const struct window *window = log->window;
-    bool can_map = log->dir == NULL || (log_dir_can_map(log->dir) && !log_dir_is_full(log->dir));
+    bool suits = !log_is_offline(log) &&
+                 (log->dir == NULL || (log_dir_can_map(log->dir) && !log_dir_is_full(log->dir)));
+    struct window_terms terms = {
+        .may_map = log->env.map_landing,
+        .map_always = log->env.map_always,
+        .mapped_batch_max = log->env.mapped_batch_max,
+        .flush_messages = log->config.flush_messages,
+        .flush_ms = log->config.flush_ms,
+        .allowed_bytes = suits ? window_budget_share(window == NULL ? 0 : window->held_bytes) : 0,
+        .current = window == NULL ? WINDOW_NONE : window->kind,
+    };
 
-    return append_rate_plan(&log->rate, &log->env, &log->config, can_map && !log_is_offline(log),
-                            window == NULL ? WINDOW_NONE : window->kind,
-                            window_budget_share(window == NULL ? 0 : window->held_bytes));
+    return append_rate_plan(&log->rate, &terms);
 }
 
 /* With the page that window_place keeps after the last batch. */
@@ -374,7 +382,7 @@ static struct window *new_window(struct log *log, const struct window_plan *plan
 }
 
 /* No window opens until the file has been cut. */
-static void give_back(struct log *log)
+static void drop_window(struct log *log)
 {
     log->window_closing = true;
     submit_window(window_take(log), close_and_trim_job);
@@ -386,7 +394,7 @@ static void replace_window(struct log *log, const struct window_plan *plan)
     struct window *next = new_window(log, plan);
 
     if (next == NULL) {
-        give_back(log);
+        drop_window(log);
         return;
     }
     submit_window(log->window, close_job);
@@ -427,7 +435,7 @@ static void review_window(struct log *log, int64_t now_us)
     if (window->failed)
         log->window_refused_until_us = now_us + REFUSED_PAUSE_US;
     if (is_unwanted(window, &plan) || append_rate_is_quiet(&log->rate, now_us))
-        give_back(log);
+        drop_window(log);
     else if (is_running_out(window) && (plan.kind != window->kind || window->ready_to >= window->end))
         replace_window(log, &plan);
     else if (is_running_out(window))
