@@ -70,10 +70,16 @@ def garble_topic_ids(disks: list[str], topic: str) -> None:
         overwrite(os.path.join(folder, "partition.metadata"), 0, b"\xff" * 20)
 
 
-def garble_batches(disks: list[str], topic: str) -> None:
-    """Changes the last bytes of a batch in the middle of the first segment of each partition."""
+def garble_batches(disks: list[str], topic: str) -> dict[int, int]:
+    """Changes the last bytes of a batch in the middle of each partition's first segment. Returns its offset by partition."""
+    offsets = {}
     for folder in partition_folders(disks, topic):
         segment = min(glob.glob(os.path.join(folder, "*.log")))
         positions = batch_positions(segment)
-        if len(positions) > 2:
-            overwrite(segment, positions[len(positions) // 2] - 4, b"\xff" * 4)
+        middle = len(positions) // 2
+        if middle > 1:
+            overwrite(segment, positions[middle] - 4, b"\xff" * 4)
+            with open(segment, "rb") as f:
+                f.seek(positions[middle - 1])
+                offsets[int(folder[-1])] = int.from_bytes(f.read(8), "big")
+    return offsets

@@ -67,6 +67,15 @@ def check_floods(routes: Routes, floods: list[Flood]) -> list[str]:
     return ["%s: %d acknowledged records are lost, the first in partition %d at offset %d: %r" % (topic, len(lost), *lost[0])] if lost else []
 
 
+def check_batch(routes: Routes, node_id: int, topic: str, partition: int, offset: int) -> list[str]:
+    """The batch has a valid CRC. Like a consumer that gets a damaged batch, the check repeats its fetch on one connection."""
+    for _ in range(5):
+        part = fetch(routes.to(node_id), topic, offset, partition, committed=False)
+    assert part["errorCode"] == 0 and part["records"], "%s-%d at %d: error %d" % (topic, partition, node_id, part["errorCode"])
+    parse_batches(part["records"][:12 + struct.unpack_from(">i", part["records"], 8)[0]])
+    return []
+
+
 def check_transactions(routes: Routes, workers: list[Transactions]) -> list[str]:
     """Committed ones are in every partition once, aborted ones nowhere, others here and there or not at all."""
     faults, topic, partitions = [], workers[0].topic, workers[0].partitions
@@ -92,11 +101,9 @@ def check_transactions(routes: Routes, workers: list[Transactions]) -> list[str]
     return faults
 
 
-def check_replicas(routes: Routes, topic: str, partitions: int, nodes: list[int], growing: bool = False) -> list[str]:
-    """All replicas have the same bytes, as soon as they know the same high watermark. growing: writes go on, so the ends may differ."""
+def check_replicas(routes: Routes, topic: str, partitions: int, nodes: list[int]) -> list[str]:
+    """All replicas have the same bytes, as soon as they know the same high watermark."""
     for partition in range(partitions):
         replicas = [read_replica(routes, node_id, topic, partition) for node_id in nodes]
-        if growing:
-            replicas = [data[:min(map(len, replicas))] for data in replicas]
         assert len(set(replicas)) == 1, "the replicas of %s-%d differ; their sizes are %s" % (topic, partition, [len(data) for data in replicas])
     return []

@@ -159,7 +159,7 @@ class Transactions(Worker):
 
     def turn(self) -> None:
         number, self.next, ends = self.next, self.next + 1, False
-        commit = number % 4 != 3
+        commit = number % 2 == 0  # a lost marker shows when the next one decides otherwise
         try:
             if self.producer is None:
                 self.producer = Producer(self.routes, self.name, self.epochs)

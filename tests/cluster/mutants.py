@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 LIBRARIES = "-lssl -lcrypto -lz -llz4 -lzstd -lsnappy -lpcre2-8 -levent_core -levent_extra -levent_openssl".split()
-IS_LED = "atomic_load(&partition->has_followers)"
+HAS_FOLLOWERS = "atomic_load(&partition->has_followers)"
 
 
 class Mutant(NamedTuple):
@@ -31,13 +31,14 @@ LOSS = r"error 45|were acknowledged|was acknowledged|are lost|was committed|log 
 MUTANTS = {
     "Produce reads the role after the append": Mutant(
         "move_leaders_delayed", "broker/api/produce.c", "wanted.replicated &= produce->acks == ACKS_ALL;",
-        "wanted.replicated &= produce->acks == ACKS_ALL && %s;" % IS_LED, LOSS),
+        "wanted.replicated &= produce->acks == ACKS_ALL && %s;" % HAS_FOLLOWERS, LOSS),
     "a coordinator reads the role after the append": Mutant(
         "move_leaders_delayed", "broker/coordinator/slot_log.c", "promise = partition_promise_of(append);",
-        "promise = partition_promise_of(append); promise.replicated &= %s;" % IS_LED, LOSS + "|was torn|transaction is open"),
+        "promise = partition_promise_of(append); promise.replicated &= %s;" % HAS_FOLLOWERS, LOSS + "|was torn|transaction is open"),
     "a marker reads the role after the append": Mutant(
-        "move_leaders_delayed", "broker/coordinator/marker.c", "*ret_promise = partition_promise_of(&append);",
-        "*ret_promise = partition_promise_of(&append); ret_promise->replicated &= %s;" % IS_LED, LOSS + "|was aborted|transaction is open"),
+        "move_leaders_in_markers", "broker/coordinator/marker.c", "*ret_promise = partition_promise_of(&append);",
+        "*ret_promise = partition_promise_of(&append); ret_promise->replicated &= %s;" % HAS_FOLLOWERS,
+        LOSS + "|was aborted|transaction is open|read_committed returns"),
     "coordinators get a new image late": Mutant(
         "new_topics", "broker/membership.c", "metadata_subscribe_early(", "metadata_subscribe(", "read_committed returns"),
     "a restart keeps its incarnation": Mutant(
@@ -49,11 +50,14 @@ MUTANTS = {
     "a clean shutdown counts although the logs are shorter": Mutant(
         "outage_damaged_after_stop", "broker/replicas.c", "if (loss == LOG_LOSS_NONE ||", "if (true ||", LOSS),
     "a clean shutdown counts although partitions are missing": Mutant(
-        "outage_removed_partitions", "broker/replicas.c", "if (loss == LOG_LOSS_NONE ||", "if (loss == LOG_LOSS_NONE || loss == LOG_LOSS_FOLDER ||", LOSS),
+        "outage_removed_partitions", "broker/replicas.c", "if (loss == LOG_LOSS_NONE ||",
+        "if (loss == LOG_LOSS_NONE || loss == LOG_LOSS_FOLDER ||", LOSS),
     "a replica leads although it cannot be opened": Mutant(
         "outage_unreadable_partitions", "broker/replica_marks.c", "if (condition->is_unopened)", "if (false)", "cannot open"),
     "a leader with a full disk stays": Mutant(
         "full_disk", "broker/replica_marks.c", "(!condition->is_full && !condition->is_damaged)", "!condition->is_damaged", "are full"),
+    "a damaged batch is not repaired": Mutant(
+        "damaged_batch", "broker/api/fetch.c", "log_suspect(log, part->want->offset, false);", "", "the repair of"),
 }
 
 

@@ -10,10 +10,9 @@ import time
 from collections.abc import Callable, Iterator
 
 import disks
-from history import check_floods, check_replicas
-from links import Link
+from history import check_batch, check_floods
 from load import Flood, NewTopics, Writer
-from nodes import SESSION_MS, Cluster
+from nodes import SESSION_MS
 from routes import TXN
 from testbed import BROKERS, RARE_DELAYS, WRITING_BROKER, Daemon, Testbed, Violation
 
@@ -34,20 +33,6 @@ def say(text: str) -> None:
 
 def others(node_id: int) -> list[int]:
     return [other for other in BROKERS if other != node_id]
-
-
-def add_with_inner(cluster: Cluster, node_id: int, settings: list[str], link: Link | None = None) -> None:
-    """Starts a broker with a listener that the other brokers reach through the link; clients and controllers do not."""
-    broker = cluster.add(node_id, settings)
-    if link:
-        link.target = broker.inner_port
-    broker.settings += [
-        "listeners=PLAINTEXT://127.0.0.1:%d,INNER://127.0.0.1:%d" % (broker.fixed_port, broker.inner_port),
-        "advertised.listeners=PLAINTEXT://127.0.0.1:%d,INNER://127.0.0.1:%d" % (
-            broker.fixed_port, link.port if link else broker.inner_port),
-        "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,INNER:PLAINTEXT,CONTROLLER:PLAINTEXT",
-        "inter.broker.listener.name=INNER"]
-    broker.start()
 
 
 class Faults:
@@ -157,8 +142,18 @@ class Faults:
     @fault()
     def move_leaders_delayed(self) -> None:
         """The brokers spend most of their time between an append and its acknowledgement, so that is where the role changes."""
-        with self.delayed("before-append=0-1,produce=1-4,coordinator=10-30,marker=10-30,shard-load=0-30"):
+        with self.delayed("before-append=0-1,produce=1-4,coordinator=10-30,shard-load=0-30"):
             self.elections(2)
+
+    @fault()
+    def move_leaders_in_markers(self) -> None:
+        """The same for transaction markers."""
+        with self.delayed("marker=100-200"):
+            leader = self.random.choice(BROKERS)
+            for _ in range(10):
+                leader = self.random.choice(others(leader))
+                self.bed.make_leader(leader)
+                time.sleep(self.random.uniform(0.5, 1))
 
     @fault()
     def new_topics(self) -> None:
@@ -343,11 +338,13 @@ class Faults:
     @fault()
     def damaged_batch(self) -> None:
         """Bytes change in the middle of a log, where no start looks. Once the batch is read, the replica has to repair itself."""
-        victim = self.victim()
-        self.come_back(victim, True, False, lambda: disks.garble_batches(victim.disks, "plain"))
+        victim, offsets = self.victim(), {}
+        self.come_back(victim, True, False, lambda: offsets.update(disks.garble_batches(victim.disks, "plain")))
         self.bed.wait_until_in_sync()
-        for found in self.bed.verdict(lambda: check_replicas(self.bed.routes, "plain", len(self.writers()), list(BROKERS), growing=True)):
-            raise Violation(found)
+        if self.choose(True, False):
+            self.bed.make_leader(victim.node_id)
+        for partition, offset in offsets.items():
+            self.bed.wait(lambda: not check_batch(self.bed.routes, victim.node_id, "plain", partition, offset), "the repair of plain-%d" % partition)
 
     @fault()
     def outage_empty_disk(self) -> None:
