@@ -33,12 +33,14 @@ class Worker(threading.Thread):
         self.fault: str | None = None
         self.problem = "no error"
         self.successes = 0
+        self.busy = threading.Lock()  # held during a turn; another thread that holds it suspends the worker
 
     def run(self) -> None:
         try:
             self.begin()
             while not self.ending.wait(self.pause):
-                self.turn()
+                with self.busy:
+                    self.turn()
             self.finish()
         except Exception as error:  # the main thread reports it
             self.fault = "%s: %s" % (type(error).__name__, error)

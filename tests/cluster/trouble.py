@@ -298,8 +298,14 @@ class Faults:
         node_id = victim.node_id
         stops = self.choose([*others(node_id), node_id], self.shuffled()) if outage else [node_id]
         starts = self.choose([node_id, *others(node_id)], self.shuffled()) if outage else [node_id]
+        # A topic that is created while the victim runs alone has no other replica in its ISR: that would be the loss of all copies.
+        suspended = [worker for worker in self.bed.workers if outage and isinstance(worker, NewTopics)]
+        for worker in suspended:
+            self.bed.wait(lambda: worker.busy.acquire(timeout=1), "the end of a transaction in a new topic")
         for stopped in stops:
             self.take_down(stopped, cleanly or stopped != node_id)
+        for worker in suspended:
+            worker.busy.release()
         change()
         say("start brokers %s" % starts)
         for started in starts:
