@@ -5,6 +5,7 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
+#include <inttypes.h>
 #include <semaphore.h>
 #include <unistd.h>
 
@@ -21,6 +22,7 @@ struct cluster_question {
     struct peer_line *line;
     sem_t answered;
     bool found;
+    bool has_our_id;        /* the active controller has this broker's node.id */
     unsigned too_old_count; /* controllers of this round that lack the request */
     char *ret;
     size_t ret_size;
@@ -42,6 +44,12 @@ static void note_cluster(struct peer_request *request, pst_err_t error, const ch
         buf_printf(question->messages, "%s\n", text);
     } else if (response->error_code != KAFKA_NONE) {
         refuse_controller(question, kafka_error_text(response->error_code));
+    } else if (response->controller_id == question->peers->options->node_id) {
+        question->has_our_id = true;
+        buf_printf(question->messages,
+                   "error: node.id=%" PRId32 " is the id of a controller: give this broker a node.id that no "
+                                             "controller and no other broker has\n",
+                   response->controller_id);
     } else if (response->cluster_id.length == 0 || response->cluster_id.length >= question->ret_size) {
         refuse_controller(question, "it names no cluster");
     } else {
@@ -126,6 +134,8 @@ enum pst_status peers_find_cluster(struct peers *peers, int64_t timeout_ms, char
         question.address = &controllers.at[i];
         if (ask_for_cluster(&question, left_us / 1000 + 1))
             return PST_OK;
+        if (question.has_our_id) /* before the id is written into the new log directories */
+            return PST_INVALID;
     }
     return PST_NOT_FOUND;
 }

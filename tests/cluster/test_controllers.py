@@ -17,6 +17,7 @@ def the_id_of_a_controller_is_refused() -> None:
     broker = Broker(cluster, 3001, ["initial.broker.registration.timeout.ms=600000"])
     done = subprocess.run(broker.command(), capture_output=True, text=True, timeout=60)
     assert done.returncode == 1 and "node.id=3001 is the id of a controller" in done.stderr, done.stderr
+    assert not os.path.exists(os.path.join(broker.dir, "meta.properties"))  # another id is all that the next start needs
 
 
 def a_pause_does_not_create_a_topic_twice() -> None:
