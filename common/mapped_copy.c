@@ -82,7 +82,7 @@ struct copy {
     size_t bytes;
 };
 
-static void copy_bytes(void *context)
+static void copy_to_mapping(void *context)
 {
     struct copy copy = *(struct copy *)context;
     size_t done = 0;
@@ -112,7 +112,7 @@ bool mapped_copy(void *destination, const void *source, size_t bytes)
 {
     struct copy copy = {destination, source, bytes};
 
-    return bytes == 0 || mapped_access(destination, bytes, copy_bytes, &copy);
+    return bytes == 0 || mapped_access(destination, bytes, copy_to_mapping, &copy);
 }
 
 static void read_byte(void *address)

@@ -498,7 +498,7 @@ enum pst_status log_repair_finish(struct log_repair *repair)
 /* ---- putting it in place ---- */
 
 /* They are rebuilt from the segment, also after a crash. */
-static enum pst_status remove_indexes(const struct log_repair *repair)
+static enum pst_status remove_stale_indexes(const struct log_repair *repair)
 {
     static const char *const suffixes[] = {".index", ".timeindex"};
 
@@ -520,7 +520,7 @@ static enum pst_status swap_repaired(struct log *log, struct log_repair *repair,
 {
     struct segment *source = repair->source;
     enum pst_status status =
-        repair->has_indexes && fills_gap_exactly(repair) ? PST_OK : remove_indexes(repair);
+        repair->has_indexes && fills_gap_exactly(repair) ? PST_OK : remove_stale_indexes(repair);
 
     if (status != PST_OK)
         return status;

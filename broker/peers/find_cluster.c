@@ -48,7 +48,7 @@ static void note_cluster(struct peer_request *request, pst_err_t error, const ch
         question->has_our_id = true;
         buf_printf(question->messages,
                    "error: node.id=%" PRId32 " is the id of a controller: give this broker a node.id that no "
-                                             "controller and no other broker has\n",
+                   "controller and no other broker has\n",
                    response->controller_id);
     } else if (response->cluster_id.length == 0 || response->cluster_id.length >= question->ret_size) {
         refuse_controller(question, "it names no cluster");
