@@ -12,6 +12,7 @@
 #include "broker/log/producer_state.h"
 #include "broker/log/segment.h"
 #include "broker/log/window.h"
+#include "broker/log/zero_credit.h"
 #include "common/list.h"
 
 #include <pthread.h>
@@ -59,6 +60,7 @@ struct log {
     struct window *window;           /* append_lock; NULL: every append is written */
     int64_t window_refused_until_us; /* append_lock */
     bool window_closing;             /* append_lock: a worker is about to cut the active segment to its end */
+    struct zero_credit zero_credit;  /* of its windows */
     struct append_rate rate;         /* append_lock */
     int64_t rate_end_offset;         /* append_lock: the end offset that `rate` has counted up to */
     pthread_mutex_t trim_lock;       /* held across that cut; taken under append_lock */

@@ -205,12 +205,25 @@ static void unmap_published(struct window *window)
         window->unmapped_to = to;
 }
 
+static int64_t dirty_ahead_bytes(struct window *window, int64_t tail)
+{
+    struct zero_credit *credit = &window->log->zero_credit;
+    int64_t wanted = window->plan.dirty_bytes, granted;
+
+    if (window->kind == WINDOW_ALLOCATED)
+        return wanted;
+    if (window->at == NULL)
+        zero_credit_begin(credit, tail);
+    granted = zero_credit_grant(credit, window->segment->fd, tail, window->writable_to, wanted);
+    return window->kind == WINDOW_HUGE_PAGES ? wanted : granted; /* huge pages are all writable */
+}
+
 static bool prepare_ahead(struct window *window)
 {
     int64_t ahead = affordable_bytes(window);
     int64_t tail = window->segment->size_bytes;
     int64_t target = clamp(round_down(tail + ahead, window->page_bytes), 0, window->end);
-    int64_t writable_target = round_down(tail + window->plan.dirty_bytes, window->page_bytes);
+    int64_t writable_target = round_down(tail + dirty_ahead_bytes(window, tail), window->page_bytes);
 
     if (!file_is_whole(window) || !allocate_to(window, target, ahead))
         return false;
@@ -344,6 +357,8 @@ static struct window_plan plan_window(const struct log *log)
         .current = window == NULL ? WINDOW_NONE : window->kind,
     };
 
+    if (zero_credit_is_spent(&log->zero_credit)) /* too little for huge pages */
+        terms.allowed_bytes = clamp(terms.allowed_bytes, 0, HUGE_PAGE_BYTES);
     return append_rate_plan(&log->rate, &terms);
 }
 

@@ -55,7 +55,7 @@ def bytes_beyond(files, size_bytes):
     return [os.stat(path).st_size - size_bytes for path in files]
 
 
-def load(broker, cgroup, topics, arguments):
+def load(broker, disk, cgroup, topics, arguments):
     """Returns the peaks seen, the segments, and the bytes of batches in each."""
     client, data = broker.client(120), penstock.batch([os.urandom(arguments.record_bytes)])
     rounds, began, sampled = int(arguments.seconds * arguments.rate), time.monotonic(), 0
@@ -67,6 +67,8 @@ def load(broker, cgroup, topics, arguments):
             peaks["dirty"] = max(peaks["dirty"], cgroup.dirty_bytes())
         if time.monotonic() - sampled >= 2:
             sampled = time.monotonic()
+            if arguments.sync:
+                disk.sync()
             files = files or glob.glob(broker.dir + "/t*/*.log")
             ahead = bytes_beyond(files, (done + 1) * len(data))
             now = {"mappings": read("/proc/%d/maps" % broker.process.pid).count("\n"), "ahead": sum(ahead), "window": max(ahead)}
@@ -89,7 +91,7 @@ def measure(mode, arguments):
             assert client.create_topic(topic, count)[0] == 0
         disk.sync()
         written_before = disk.written_bytes()
-        result, files, size_bytes = load(broker, cgroup, topics, arguments)
+        result, files, size_bytes = load(broker, disk, cgroup, topics, arguments)
         ended = time.monotonic()
         while segment_mappings(broker) or any(bytes_beyond(files, size_bytes)):
             assert time.monotonic() < ended + 300, "quiet partitions still have windows, or zeros in their files"
@@ -107,8 +109,9 @@ def main():
     parser.add_argument("--partitions", type=int, default=10000)
     parser.add_argument("--rate", type=float, default=0.5, help="records a second in each partition")
     parser.add_argument("--record-bytes", type=int, default=1000)
-    parser.add_argument("--seconds", type=float, default=70, help="the kernel writes a dirty page after 30")
-    parser.add_argument("--memory-mb", type=int, default=512, help="the limit of the daemon's cgroup")
+    parser.add_argument("--seconds", type=float, default=40)
+    parser.add_argument("--memory-mb", type=int, default=4096, help="the limit of the daemon's cgroup")
+    parser.add_argument("--sync", action="store_true", help="every 2 s, like the writeback of a machine with many dirty pages")
     parser.add_argument("--file-system", choices=("ext4", "xfs"), default="ext4")
     arguments = parser.parse_args()
     penstock.BUILD = arguments.build

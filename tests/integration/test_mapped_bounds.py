@@ -52,7 +52,8 @@ def windows_stay_within_their_limits():
 
 
 def device_bytes(mode, partitions):
-    """Returns the bytes written to the device and the largest window.  Each sync stands for one of the kernel's writebacks."""
+    """Returns the bytes written to the device and the largest window.  The syncs stand for writeback that never pauses, as on a
+    machine with many dirty pages: every zero that is dirty ahead of a log's end reaches the device."""
     disk = Disk(mode, 256, "ext4")
     broker = Broker(mode, [HTTP, "penstock.log.append.mode=" + mode])
     broker.dir = disk.path + "/data"
@@ -60,10 +61,10 @@ def device_bytes(mode, partitions):
     assert client.create_topic("t", partitions)[0] == 0
     disk.sync()
     before = disk.written_bytes()
-    for rounds in range(1, 1201):
+    for rounds in range(1, 901):  # too little for huge pages
         produce_to_all(client, "t", range(partitions), DATA)
-        if rounds % 400 == 0:
-            window_bytes = max(window_bytes, max(segment_sizes(broker)) - rounds * len(DATA))
+        if rounds % 30 == 0:
+            window_bytes = max(window_bytes, (max(segment_sizes(broker)) - rounds * len(DATA)) // 2)
             disk.sync()
     assert (appended_bytes(broker)["mmap"] > 0) == (mode == "auto")
     written = disk.written_bytes() - before
