@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """What mapped appends cost in mappings, disk space, dirty memory and device writes, beside written ones.  Needs root.
 
-  tests/bench/mapping_bounds.py                    10,000 partitions with a record every 2 s each; about 5 minutes
+  tests/bench/mapping_bounds.py                    10,000 partitions with a record every 2 s each; about 3 minutes
   tests/bench/mapping_bounds.py --partitions 100 --rate 20
 
 Each mode gets a fresh file system on a loop device, whose counters give the bytes written, and a memory cgroup of its own.  After the
