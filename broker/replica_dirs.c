@@ -105,9 +105,13 @@ static enum replica_mark choose_mark(struct dirs_pass *pass, struct partition *p
 
     if ((faults & (PARTITION_INCOMPLETE | PARTITION_HAS_GAPS)) != 0) {
         condition.loss = (faults & PARTITION_HAS_GAPS) != 0 ? MARK_GAPS : MARK_INCOMPLETE;
+        partition->has_left_isr |=
+            before == MARK_INCOMPLETE && !metadata_ids_have(known->isr, known->isr_count, node_id);
+        condition.has_left_isr = partition->has_left_isr;
         condition.accepts_loss = accepts_loss(pass, partition, known);
         if (replica_loss_is_over(known, node_id, &condition)) {
             atomic_fetch_and(&partition->faults, PARTITION_DAMAGED);
+            partition->has_left_isr = false;
             condition.loss = MARK_NONE;
         }
     }

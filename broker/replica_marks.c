@@ -53,18 +53,26 @@ static bool is_next_leader(const struct metadata_partition *partition, int32_t b
     return metadata_ids_have(partition->last_eligible, partition->last_eligible_count, broker_id);
 }
 
+/* The mark has removed the replica from the ISR: if it is there again, it has caught up since. */
+static bool has_rejoined_isr(const struct metadata_partition *partition, int32_t broker_id,
+                             const struct replica_condition *condition)
+{
+    return condition->loss == MARK_INCOMPLETE && !condition->is_damaged && !condition->is_unopened &&
+           replica_mark_of(partition, broker_id) == MARK_INCOMPLETE && partition->leader != broker_id &&
+           metadata_ids_have(partition->isr, partition->isr_count, broker_id);
+}
+
 bool replica_loss_is_over(const struct metadata_partition *partition, int32_t broker_id,
                           const struct replica_condition *condition)
 {
     if (partition->replica_count == 1)
         return true;
-    if (partition->leader == METADATA_NO_LEADER)
-        return condition->accepts_loss ||
-               (all_others_lost_records(partition, broker_id) && is_next_leader(partition, broker_id));
-    /* The mark has removed the replica from the ISR: if it is there again, it has caught up since. */
-    return condition->loss == MARK_INCOMPLETE && !condition->is_damaged && !condition->is_unopened &&
-           replica_mark_of(partition, broker_id) == MARK_INCOMPLETE && partition->leader != broker_id &&
-           metadata_ids_have(partition->isr, partition->isr_count, broker_id);
+    if (partition->leader != METADATA_NO_LEADER)
+        return has_rejoined_isr(partition, broker_id, condition);
+    /* Controllers without eligible leader replicas keep the last member in the ISR, marked or not. */
+    return condition->accepts_loss ||
+           (condition->has_left_isr && has_rejoined_isr(partition, broker_id, condition)) ||
+           (all_others_lost_records(partition, broker_id) && is_next_leader(partition, broker_id));
 }
 
 enum replica_mark replica_mark_wanted(const struct metadata_partition *partition, int32_t broker_id,

@@ -21,6 +21,7 @@ struct replica_condition {
     bool is_unopened;
     bool is_full;
     bool is_damaged;
+    bool has_left_isr; /* this process has seen the replica outside the ISR under MARK_INCOMPLETE */
     bool accepts_loss; /* the topic allows unclean elections, and no better replica is running */
 };
 

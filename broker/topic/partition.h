@@ -56,6 +56,7 @@ struct partition {
     _Atomic uint64_t read_bytes;    /* of batches that answers to consumers had; writers: loops */
     _Atomic uint8_t faults;         /* enum partition_fault */
     _Atomic bool is_withdrawn;      /* the controllers do not elect this replica; writer: control thread */
+    bool has_left_isr;              /* as in struct replica_condition; control thread */
     bool needs_election;            /* it has just become electable again; control thread */
 
     /* private */

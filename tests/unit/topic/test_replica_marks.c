@@ -84,6 +84,20 @@ static void a_loss_is_over_after_rejoining_the_isr_under_the_mark(void **state)
     assert_false(replica_loss_is_over(partition, 1, &incomplete));
 }
 
+/* No other replica can be elected while this one is the whole ISR. */
+static void a_loss_is_over_if_the_leader_leaves_right_after_the_replica_has_rejoined(void **state)
+{
+    struct metadata_partition *partition = led_by(METADATA_NO_LEADER, 1);
+    struct replica_condition rejoined = {.loss = MARK_INCOMPLETE, .has_left_isr = true};
+
+    (void)state;
+    mark(1, MARK_INCOMPLETE);
+    assert_true(replica_loss_is_over(partition, 1, &rejoined));
+    assert_false(replica_loss_is_over(partition, 1, &incomplete));
+    partition->isr_count = 0;
+    assert_false(replica_loss_is_over(partition, 1, &rejoined));
+}
+
 static void the_last_leader_stays_out_until_all_have_lost_records(void **state)
 {
     struct metadata_partition *partition = led_by(METADATA_NO_LEADER, 0);
@@ -108,6 +122,7 @@ int main(void)
         cmocka_unit_test(a_full_replica_returns_with_space_or_when_no_other_leads),
         cmocka_unit_test(a_lone_replica_is_never_marked),
         cmocka_unit_test(a_loss_is_over_after_rejoining_the_isr_under_the_mark),
+        cmocka_unit_test(a_loss_is_over_if_the_leader_leaves_right_after_the_replica_has_rejoined),
         cmocka_unit_test(the_last_leader_stays_out_until_all_have_lost_records),
     };
 
