@@ -108,7 +108,7 @@ def checked(*arguments):
 
 def the_check_refuses_what_the_start_refuses():
     path = os.path.join(TMP, "check")
-    for setting in ("listeners=127.0.0.1:0", "listeners=SASL_SSL://127.0.0.1:0", "penstock.http.listener=:1",
+    for setting in ("listeners=127.0.0.1:0", "listeners=SASL_SSL://127.0.0.1:0", "penstock.http.listener=ftp://127.0.0.1:1",
                     "listener.security.protocol.map=PLAINTEXT:SSL", "group.consumer.heartbeat.interval.ms=50000",
                     "log.dirs=%s,%s" % (path, path), "super.users=me", "alter.config.policy.class.name=org.example.Policy",
                     "ssl.key.password=${env:PENSTOCK_NONE}"):
