@@ -1,8 +1,15 @@
 """What a test can see of a daemon's mapped segments."""
-import glob, http.client, re
+import glob, http.client, re, sys
 from penstock import *
 
 HTTP = "penstock.http.listener=http://127.0.0.1:0"
+
+
+def skip_unless_tmp_is_mapped():
+    kind = subprocess.run(["stat", "-f", "-c", "%T", TMP], check=True, capture_output=True, text=True).stdout.strip()
+    if kind not in ("ext2/ext3", "xfs", "tmpfs"):
+        print("segments on %s are not mapped: set TMPDIR to a directory on ext4, XFS or tmpfs" % kind)
+        sys.exit(77)
 
 
 def metrics(broker):

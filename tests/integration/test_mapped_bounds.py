@@ -84,4 +84,5 @@ def mapping_writes_little_more_to_the_device():
     assert mapped <= 1.2 * written + partitions * window_bytes
 
 
+skip_unless_tmp_is_mapped()
 run(windows_stay_within_their_limits, mapping_writes_little_more_to_the_device)

@@ -6,6 +6,8 @@ from mapping import *
 
 STORAGE_ERROR = 56
 SYS_PROCESS_MADVISE, MADV_PAGEOUT = 440, 21
+ATTEMPTS = 5
+QUIET_SECONDS = 5  # then a log gives back its window
 
 
 class Scene:
@@ -19,8 +21,9 @@ class Scene:
         assert self.client.create_topic("t", 2)[0] == 0
         self.bad = 0 if os.path.isdir(self.bad_dir + "/t-0") else 1
         self.sent = []
-        self.end = 0
+        self.end, self.appended_at = 0, 0
         while self.end < 3 * mmap.PAGESIZE or not 100 < self.end % mmap.PAGESIZE < mmap.PAGESIZE - 1000:
+            self.appended_at = time.monotonic()
             self.end += produce_until_mapped(self.broker, self.client, "t", self.sent, self.bad)
         self.segment = active_segment(self.bad_dir, "t", self.bad)
 
@@ -30,6 +33,15 @@ class Scene:
             assert offset == len(self.sent)
             self.sent.append(value)
         return error
+
+    def refuses(self, value):
+        """False: the machine was so slow that the window may be gone, and the case has to be tried again."""
+        error = self.produce(value)
+        if error == 0 and time.monotonic() - self.appended_at >= QUIET_SECONDS:
+            self.broker.kill()
+            return False
+        assert error == STORAGE_ERROR, (error, self.bad_dir)
+        return True
 
     def expect_offline(self):
         assert self.produce(b"later") == STORAGE_ERROR
@@ -48,16 +60,22 @@ class Scene:
         self.broker.stop()
 
 
+def truncate(name, length):
+    scene = Scene(name)
+    os.truncate(scene.segment, length(scene.end))
+    if not scene.refuses(b"x" * 100):
+        return False
+    scene.expect_offline()
+    scene.expect_after_restart(scene.sent[:length(scene.end) // (scene.end // len(scene.sent))])
+    return True
+
+
 def a_segment_is_truncated_from_outside():
     """The next batch fits into the page in which the last one ends, so only the first two cases make its store fault."""
     lengths = {"empty": lambda end: 0, "page-boundary": lambda end: end - end % mmap.PAGESIZE, "one-byte": lambda end: end - 1,
                "last-batch": lambda end: end, "inside-next-batch": lambda end: end + 30}
     for name, length in lengths.items():
-        scene = Scene(name)
-        os.truncate(scene.segment, length(scene.end))
-        assert scene.produce(b"x" * 100) == STORAGE_ERROR, name
-        scene.expect_offline()
-        scene.expect_after_restart(scene.sent[:length(scene.end) // (scene.end // len(scene.sent))])
+        assert any(truncate("%s-%d" % (name, attempt), length) for attempt in range(ATTEMPTS)), name
 
 
 def evict(scene):
@@ -73,25 +91,30 @@ def evict(scene):
     os.close(process)
 
 
+def fail_device(name, kind, size):
+    disk = Disk(name, 320, kind)
+    scene = Scene("evicted-" + name, disk.path)
+    evict(scene)
+    assert scene.produce(b"the device still works") == 0
+    disk.sync()
+    evict(scene)
+    with disk.failing():
+        if not scene.refuses(b"x" * size):
+            return False
+        scene.expect_offline()
+    disk.unmount()
+    disk.mount()
+    scene.expect_after_restart(scene.sent)
+    return True
+
+
 def an_evicted_page_cannot_be_read_back():
     for kind, size in (("ext4", 100), ("xfs", 6000)):  # ordinary and non-temporal stores
         try:
             enter_mount_namespace()
-            disk = Disk(kind, 320, kind)
-            scene = Scene("evicted-" + kind, disk.path)
-            evict(scene)
-            assert scene.produce(b"the device still works") == 0
-            disk.sync()
-            evict(scene)
+            assert any(fail_device("%s-%d" % (kind, attempt), kind, size) for attempt in range(ATTEMPTS)), kind
         except Unavailable as why:
             print("left out: %s" % why)
-            continue
-        with disk.failing():
-            assert scene.produce(b"x" * size) == STORAGE_ERROR, kind
-            scene.expect_offline()
-        disk.unmount()
-        disk.mount()
-        scene.expect_after_restart(scene.sent)
 
 
 def any_other_bus_error_still_ends_the_daemon():
@@ -104,4 +127,5 @@ def any_other_bus_error_still_ends_the_daemon():
     scene.expect_after_restart(scene.sent)
 
 
+skip_unless_tmp_is_mapped()
 run(a_segment_is_truncated_from_outside, an_evicted_page_cannot_be_read_back, any_other_bus_error_still_ends_the_daemon)
