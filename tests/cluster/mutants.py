@@ -25,6 +25,7 @@ class Mutant(NamedTuple):
     old: str
     new: str
     symptom: str  # a regular expression: any other violation does not count
+    also: tuple[str, str] | None = None  # a second change in the same file, as old and new
 
 
 LOSS = r"error 45|were acknowledged|was acknowledged|are lost|was committed|log differs"
@@ -43,7 +44,8 @@ MUTANTS = {
         "new_topics", "broker/membership.c", "metadata_subscribe_early(", "metadata_subscribe(", "read_committed returns"),
     "a restart keeps its incarnation": Mutant(
         "outage_old_disk", "broker/metadata/quorum_member.c", "member->incarnation = uuid_random();",
-        "member->incarnation = (struct uuid){{1, (uint8_t)member->settings.node_id}};", LOSS),
+        "member->incarnation = (struct uuid){{1, (uint8_t)member->settings.node_id}};", LOSS,
+        ("body->want_shut_down = member->is_leaving;", "body->want_fence |= member->is_leaving;")),  # else it could never come back
     "a new disk stays empty": Mutant(
         "empty_disk", "broker/log/log_loading.c", "return manager->env.replicated && log_manager_is_complete(manager);", "return false;",
         "to be in sync"),
@@ -63,11 +65,12 @@ MUTANTS = {
 
 def mutate(mutant: Mutant) -> str:
     """Line breaks in the source do not matter."""
-    pattern = r"\s+".join(re.escape(word) for word in mutant.old.split())
-    changed, count = re.subn(pattern, lambda _: mutant.new, (ROOT / mutant.source).read_text(encoding="utf-8"))
-    if count != 1:
-        sys.exit("%s contains this %d times instead of once; update the mutant: %s" % (mutant.source, count, mutant.old))
-    return changed
+    text = (ROOT / mutant.source).read_text(encoding="utf-8")
+    for old, new in filter(None, [(mutant.old, mutant.new), mutant.also]):
+        text, count = re.subn(r"\s+".join(re.escape(word) for word in old.split()), lambda _: new, text)
+        if count != 1:
+            sys.exit("%s contains this %d times instead of once; update the mutant: %s" % (mutant.source, count, old))
+    return text
 
 
 def build(text: str, folder: pathlib.Path, objects: pathlib.Path) -> None:
