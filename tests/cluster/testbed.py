@@ -200,9 +200,10 @@ class Testbed:
 
     # ---- leaders ----
 
-    def elect(self, order: list[int]) -> bool:
-        """Reorders the replicas of all partitions and asks for a preferred election; returns whether order[0] led them already."""
-        found = {key: part for key, part in self.partitions().items() if len(part["replicaNodes"]) == len(order) and not key[0].startswith("new")}
+    def elect(self, order: list[int], only: str | None = None) -> bool:
+        """Reorders the replicas of one topic or all and asks for a preferred election; returns whether order[0] was the leader already."""
+        found = {key: part for key, part in self.partitions().items() if key[0] == only or not only and not key[0].startswith("new")}
+        assert found, "the metadata has no such partitions"
         if all(part["leaderId"] == order[0] and part["replicaNodes"] == order for part in found.values()):
             return True
         topics = {topic: [index for name, index in found if name == topic] for topic, _ in found}
@@ -212,9 +213,9 @@ class Testbed:
             {"topic": topic, "partitions": indexes} for topic, indexes in topics.items()]})
         return False
 
-    def make_leader(self, node_id: int) -> None:
+    def make_leader(self, node_id: int, only: str | None = None) -> None:
         order = [node_id, *(other for other in BROKERS if other != node_id)]
-        self.wait(lambda: self.elect(order), "broker %d to become the leader of all partitions" % node_id)
+        self.wait(lambda: self.elect(order, only), "broker %d to become the leader of %s" % (node_id, only or "all partitions"))
 
     # ---- processes ----
 

@@ -147,12 +147,12 @@ class Faults:
 
     @fault()
     def move_leaders_in_markers(self) -> None:
-        """The same for transaction markers."""
+        """The same for transaction markers. The coordinators stay where they are: a new one would write the markers again."""
         with self.delayed("marker=100-200"):
             leader = self.random.choice(BROKERS)
             for _ in range(10):
                 leader = self.random.choice(others(leader))
-                self.bed.make_leader(leader)
+                self.bed.make_leader(leader, "txn")
                 time.sleep(self.random.uniform(0.5, 1))
 
     @fault()
