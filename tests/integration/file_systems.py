@@ -88,4 +88,4 @@ class Disk:
                     pass
 
     def free(self):
-        os.unlink(os.path.join(self.path, "ballast"))
+        os.truncate(os.path.join(self.path, "ballast"), 0)  # XFS frees the blocks of an unlinked file later

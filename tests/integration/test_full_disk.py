@@ -77,7 +77,8 @@ def producers_are_told_and_readers_served(landing, name="tmpfs"):
             value = b"%d" % turn
             assert client.produce("t", batch([value])) == (0, len(sent))
             sent.append(value)
-        assert client.create_topic("later-%d" % turn)[0] == 0
+        error, text = client.create_topic("later-%d" % turn)
+        assert error == 0, (name, text)
         assert client.produce("later-%d" % turn, batch([b"v"])) == (0, 0)
         if turn == 1:  # killed on a full disk: it says so at the start, and goes on when there is room
             disk.fill()
