@@ -151,10 +151,10 @@ void log_manager_begin(struct log_manager *manager)
     for (unsigned i = 0; i < manager->dir_count; i++) {
         struct log_dir *dir = manager->dirs[i].dir;
 
+        log_sizes_keep(manager, &manager->dirs[i]);
         if (!log_dir_is_offline(dir) &&
             clean_shutdown_remove(manager->env.files, log_dir_path(dir)) != PST_OK)
             log_dir_fail(dir, "the marker of a clean stop cannot be removed");
-        log_sizes_remove(manager, &manager->dirs[i]);
     }
 }
 

@@ -154,6 +154,8 @@ enum log_loss {
 };
 /* Also of a log that is not open, which is LOG_LOSS_FOLDER or LOG_LOSS_NONE.  Blocks. */
 enum log_loss log_manager_loss(struct log_manager *manager, struct str topic, int32_t partition);
+/* The controllers know of all losses: a later start need not find them again.  Blocks. */
+void log_manager_losses_reported(struct log_manager *manager);
 
 /* ---- finding ---- */
 

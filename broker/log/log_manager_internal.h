@@ -32,6 +32,7 @@ struct manager_dir {
     struct offset_checkpoint *cleaned_offsets;
     struct offset_checkpoint *high_watermarks;
     struct offset_checkpoint *sizes; /* of its logs at a clean stop, in bytes; NULL: not known */
+    int64_t sizes_epoch;             /* in the name of their file */
     bool closed;                     /* all its logs, and everything is durable */
     struct interrupted_move *moves;
     bool syncs_singly; /* no sync of the whole file system counts; files_bound's mutex, or the end */
@@ -158,6 +159,8 @@ MUST_CHECK enum pst_status log_manager_write_checkpoints(struct log_manager *man
 /* ---- log_sizes.c.  All block ---- */
 
 void log_sizes_load(struct manager_dir *dir); /* once its broker_epoch is known */
+/* Before the marker of the clean stop is removed: keeps the file for a start that follows a kill. */
+void log_sizes_keep(const struct log_manager *manager, struct manager_dir *dir);
 void log_sizes_remove(const struct log_manager *manager,
                       const struct manager_dir *dir); /* the file that was loaded */
 /* Under the present broker epoch.  A failure, or NULL for `sizes`, is reported. */

@@ -73,6 +73,7 @@ static enum log_loss loss_at_next_start(void)
     assert_int_equal(log_manager_load(manager, &(struct log_resolver){.resolve = resolve_any}), PST_OK);
     loss = log_manager_loss(manager, TOPIC, 0);
     assert_int_equal(log_manager_loss(manager, TOPIC, 1), LOG_LOSS_FOLDER);
+    log_manager_losses_reported(manager);
     log_manager_set_broker_epoch(manager, 9);
     assert_int_equal(log_manager_close(manager), PST_OK);
     return loss;
@@ -139,6 +140,20 @@ static void a_failed_start_keeps_the_sizes(void **state)
     assert_int_equal(loss_at_next_start(), LOG_LOSS_GAPS);
 }
 
+static void a_loss_is_found_again_until_it_was_reported(void **state)
+{
+    struct log_manager *manager = new_manager();
+
+    (void)state;
+    remove_file(MIDDLE);
+    assert_int_equal(log_manager_load(manager, &(struct log_resolver){.resolve = resolve_any}), PST_OK);
+    assert_int_equal(log_manager_close(manager), PST_OK);
+    remove_file(CLEAN_SHUTDOWN_FILE); /* as after a kill */
+    assert_int_equal(loss_at_next_start(), LOG_LOSS_GAPS);
+    remove_file(CLEAN_SHUTDOWN_FILE);
+    assert_int_equal(loss_at_next_start(), LOG_LOSS_NONE);
+}
+
 static void a_log_without_a_checkpoint_is_not_vouched_for(void **state)
 {
     (void)state;
@@ -156,6 +171,7 @@ int main(void)
         CASE(a_log_below_its_high_watermark_counts_after_a_crash),
         CASE(a_torn_tail_after_a_crash_is_no_loss),
         CASE(any_missing_segment_is_noticed),
+        CASE(a_loss_is_found_again_until_it_was_reported),
         CASE(a_failed_start_keeps_the_sizes),
         CASE(a_log_without_a_checkpoint_is_not_vouched_for),
     };
