@@ -25,6 +25,9 @@ bool partition_follow_position(struct partition *partition, struct follow_positi
 
     if (partition->env == NULL || atomic_load_explicit(&partition->deleted, memory_order_acquire))
         return false;
+    /* This log is about to be deleted and copied again: it must not rejoin the ISR. */
+    if ((atomic_load(&partition->faults) & PARTITION_HAS_GAPS) != 0 && partition_is_withdrawn(partition))
+        return false;
     log = partition_enter(partition, &visit);
     if (log == NULL)
         return false;

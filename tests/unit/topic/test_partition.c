@@ -434,6 +434,12 @@ static void only_answers_to_the_last_asker_count(void **state)
     assert_int_equal(produce(0, 3, &sent), APPEND_OK);
     partition_follow_by(partitions[1], &sent);
     assert_int_equal(fetch(1), FOLLOW_WHEN_TOLD);
+    atomic_store(&partitions[1]->faults,
+                 PARTITION_HAS_GAPS); /* a log that awaits its deletion stays out of the ISR */
+    atomic_store(&partitions[1]->is_withdrawn, true);
+    assert_false(partition_follow_position(partitions[1], &position));
+    atomic_store(&partitions[1]->faults, 0);
+    atomic_store(&partitions[1]->is_withdrawn, false);
     assert_true(partition_follow_position(partitions[1], &position));
     assert_int_equal(position.offset, 0);
     elect(0); /* under a new epoch nobody has asked yet */
