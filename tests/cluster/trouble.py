@@ -240,14 +240,14 @@ class Faults:
         """Cuts off a broker that leads nothing and still reaches the controllers: the other two have to go on.
 
         The leader has to stay, too. A busy machine can make it miss its heartbeats just then, and the controllers may even elect the
-        broker that is cut off. The protocol allows that, so a new leader is a violation only when it appears five times in a row."""
+        broker that is cut off. The protocol allows that, so a new leader is a violation only when it appears four times in a row."""
         bed, (leader, victim, _) = self.bed, self.shuffled()
         links = [link for (source, target), link in bed.links.items() if outgoing and source == victim or incoming and target == victim]
 
         def deposed() -> bool:
             return any(part["leaderId"] != leader for (topic, _), part in bed.partitions(leader).items() if topic == "plain")
 
-        for _ in range(5):
+        for _ in range(4):
             bed.make_leader(leader)
             say("%s connections %s broker %d" % (how, "from and to" if outgoing and incoming else "from" if outgoing else "to", victim))
             for link in links:
@@ -259,8 +259,9 @@ class Faults:
                 link.mend()
             if not excused:
                 return
+            time.sleep(12)  # a busy spell passes, and so does a back-off of the broker that is cut off
             bed.wait_until_in_sync()
-        raise Violation("broker %d was cut off five times, and each time the healthy broker %d lost its leadership" % (victim, leader))
+        raise Violation("broker %d was cut off four times, and each time the healthy broker %d lost its leadership" % (victim, leader))
 
     @fault("links")
     def refuse_both_ways(self) -> None:
