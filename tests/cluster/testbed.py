@@ -234,8 +234,13 @@ class Testbed:
             self.wait(lambda: self.daemons[node_id].has_logged("daemon.ready"), "broker %d to start" % node_id, seconds)
 
     def kill(self, node_id: int) -> None:
-        self.node(node_id).expected = False
-        self.node(node_id).kill()
+        """A broker that was allowed to exit before must still not have crashed."""
+        node = self.node(node_id)
+        self.watch()
+        node.expected = False
+        node.kill()
+        if node.process.returncode < 0 and node.process.returncode != -signal.SIGKILL:
+            raise Violation("broker %d has crashed with signal %d" % (node_id, -node.process.returncode))
 
     def stop(self, node_id: int) -> None:
         node = self.node(node_id)
