@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 struct frame_memory {
-    int64_t bytes_max; /* queued.max.request.bytes; 0 or less: no limit */
+    _Atomic int64_t bytes_max; /* queued.max.request.bytes; 0 or less: no limit */
     _Atomic int64_t bytes_held;
     _Atomic unsigned large_frames; /* being received */
     _Atomic unsigned waiting;      /* connections that are not read until there is memory again */

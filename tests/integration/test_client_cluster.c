@@ -557,7 +557,7 @@ DEFINE_SPOIL(spoil_fetch, fetch_response, responses)
 DEFINE_SPOIL(spoil_places, list_offsets_response, topics)
 
 struct spoiling {
-    unsigned count; /* of each kind */
+    _Atomic unsigned count; /* of each kind */
     _Atomic unsigned fetches;
     _Atomic unsigned places;
 };

@@ -32,6 +32,7 @@ static int64_t fill(struct log_fixture *fixture, const int64_t *ages_ms, unsigne
         spec.timestamp_ms = FIXTURE_NOW_MS - ages_ms[i];
         log_fixture_append(fixture, &spec);
     }
+    workers_drain(fixture->workers); /* tests change the log behind the back of the jobs that seal segments */
     return size;
 }
 
@@ -67,6 +68,7 @@ static void what_goes_by_time_counts_toward_the_size(void **state)
         set_limits(&fixture, cases[i].retention_ms, cases[i].segments < 0 ? -1 : cases[i].segments * size);
         log_retain(fixture.log);
         assert_int_equal(log_offsets(fixture.log).start, cases[i].start);
+        workers_drain(fixture.workers);
         fixture.log->dir = NULL;
         by_time = cases[i].retention_ms < 0 ? 0 : 2;
         assert_int_equal(log_dir_deleted_bytes(dir, LOG_DELETED_BY_TIME), by_time * size);
