@@ -357,6 +357,9 @@ static enum pst_status trust_last(struct scan *scan)
     scan->epoch = NO_EPOCH;
     while ((status = scan_batch(scan, false)) == PST_OK)
         continue;
+    /* The segment has lost whole batches: the producers and the transaction index still know of them. */
+    if (status == PST_EOF && scan->snapshot_offset > scan->next_offset)
+        return PST_CORRUPT;
     return status == PST_EOF ? PST_OK : status;
 }
 

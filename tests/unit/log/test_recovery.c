@@ -92,6 +92,36 @@ static void a_snapshot_of_what_was_cut_goes_also_after_a_clean_stop(void **state
     log_fixture_free(&fixture);
 }
 
+/* Such a cut leaves no torn batch, but the snapshot and the transaction index describe what is gone. */
+static void a_cut_between_two_batches_after_a_clean_stop_is_noticed(void **state)
+{
+    (void)state;
+    for (int kept = 0; kept < 6; kept++) {
+        struct log_fixture fixture;
+        int64_t size_bytes = 0;
+
+        log_fixture_init(&fixture);
+        fixture.config.index_interval_bytes = 600;
+        log_fixture_open(&fixture, true, 0);
+        for (int i = 0; i < 6; i++) {
+            if (i == kept)
+                size_bytes = log_size_bytes(fixture.log);
+            log_fixture_append_in_txn(&fixture, 3 * i);
+            assert_int_equal(log_fixture_end_txn(&fixture, false).outcome, APPEND_OK);
+        }
+        log_fixture_close(&fixture);
+        assert_int_equal(truncate(path_in(fixture.path, first_log), size_bytes), 0);
+        log_fixture_open(&fixture, true, 24);
+        for (int i = kept; i < 6; i++) {
+            log_fixture_append_in_txn(&fixture, 3 * i);
+            assert_int_equal(log_fixture_end_txn(&fixture, false).outcome, APPEND_OK);
+        }
+        assert_false(log_is_offline(fixture.log));
+        assert_int_equal(log_offsets(fixture.log).end, 24);
+        log_fixture_free(&fixture);
+    }
+}
+
 static void zeros_and_garbage_behind_the_end_are_cut(void **state)
 {
     static const struct {
@@ -474,6 +504,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_tail_torn_at_any_byte_is_cut_to_the_last_whole_batch),
         cmocka_unit_test(a_snapshot_of_what_was_cut_goes_also_after_a_clean_stop),
+        cmocka_unit_test(a_cut_between_two_batches_after_a_clean_stop_is_noticed),
         cmocka_unit_test(zeros_and_garbage_behind_the_end_are_cut),
         cmocka_unit_test(a_flipped_bit_anywhere_in_a_batch_ends_the_log_before_it),
         cmocka_unit_test(segments_behind_a_cut_are_dropped),
