@@ -131,7 +131,7 @@ def its_return_is_seen_too() -> None:
 def a_move_is_seen_while_it_lasts() -> None:
     assert cluster.brokers[1].client().create_topic("moves", 1, (), 1)[0] == 0
     before = eventually(lambda: cluster.brokers[1].get("/topics/moves/partitions")["partitions"][0]["leader"])
-    for _ in range(8):
+    for _ in range(30):  # more than one fetch: the throttle does not hold a follower that has caught up
         assert eventually(lambda: cluster.brokers[before].client().produce("moves", batch([b"x" * 100000]))[0] == 0)
     to = before % 3 + 1
     plan = os.path.join(cluster.folder, "plan.json")
@@ -146,7 +146,7 @@ def a_move_is_seen_while_it_lasts() -> None:
         assert listed_by_cli(broker) == {("moves", 0): "reassigned"}
     assert summed("reassigning_partitions") == 1 and summed("under_replicated_partitions") == 0
     leader = cluster.brokers[before]
-    assert eventually(lambda: replica(listed_by_page(leader)[("moves", 0)], to)["lag"]) <= 8
+    assert eventually(lambda: replica(listed_by_page(leader)[("moves", 0)], to)["lag"]) <= 30
     assert scrape(leader)['penstock_follower_lag_records{broker="%d"}' % to] > 0
     assert listed_by_apache("--under-replicated-partitions") == set()
     cluster.tool(*command, "--execute", "--additional", "--throttle", "100000000")
