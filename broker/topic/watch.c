@@ -59,15 +59,23 @@ static void mark_changed(struct watched *watched)
 
 /* ---- what partitions say ---- */
 
+/* The caller holds `lock`. */
+static void mark_changed_and_wake(struct watched *watched)
+{
+    struct watch_waiter *waiter = watched->watch->waiter;
+
+    mark_changed(watched);
+    if (waiter != NULL)
+        waiter->wake(waiter);
+}
+
 static void watched_has_records(struct partition_waiter *waiter)
 {
     struct watched *watched = CONTAINER_OF(waiter, struct watched, waiter);
     struct watch *watch = watched->watch;
 
     pthread_mutex_lock(&watch->lock);
-    mark_changed(watched);
-    if (watch->waiter != NULL)
-        watch->waiter->wake(watch->waiter);
+    mark_changed_and_wake(watched);
     pthread_mutex_unlock(&watch->lock);
 }
 
@@ -83,11 +91,14 @@ static void watched_has_news(struct partition_waiter *waiter)
 static void watched_has_gone(struct partition_waiter *waiter)
 {
     struct watched *watched = CONTAINER_OF(waiter, struct watched, waiter);
+    struct watch *watch = watched->watch;
 
-    pthread_mutex_lock(&watched->watch->lock);
+    /* One critical section: once watch_remove sees no partition, it does not wait for this call, and its
+     * caller may free `watched`. */
+    pthread_mutex_lock(&watch->lock);
     watched->partition = NULL;
-    pthread_mutex_unlock(&watched->watch->lock);
-    watched_has_records(waiter);
+    mark_changed_and_wake(watched);
+    pthread_mutex_unlock(&watch->lock);
 }
 
 /* ---- partitions ---- */

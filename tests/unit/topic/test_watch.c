@@ -2,6 +2,7 @@
 #include "broker/topic/partition_internal.h"
 #include "broker/topic/watch.h"
 
+#include <sched.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,6 +12,7 @@
 
 #define PARTS  4
 #define ROUNDS 2000
+#define SPINS  2000 /* before a waiting thread yields its CPU */
 
 static struct watch *watch;
 static struct partition *partitions[PARTS];
@@ -183,6 +185,37 @@ static void watchers_and_partitions_may_go_at_the_same_time(void **state)
     pthread_join(thread, NULL);
 }
 
+static void *dismiss(void *partition)
+{
+    partition_wait_unused(partition);
+    return NULL;
+}
+
+/* An owner may free its entry as soon as the partition is gone, so the partition must be done with it by
+ * then. */
+static void a_partition_is_reported_in_the_step_that_removes_it(void **state)
+{
+    (void)state;
+    for (int i = 0; i < ROUNDS; i++) {
+        struct partition *partition = new_partition(0);
+        pthread_t thread;
+        unsigned changed;
+
+        watch_remove(&watched[0]);
+        watch_add(watch, &watched[0], partition);
+        while (watch_next(watch) != NULL)
+            continue;
+        assert_int_equal(pthread_create(&thread, NULL, dismiss, partition), 0);
+        for (unsigned spins = 0; watch_covers(&watched[0], partition); spins++)
+            if (spins > SPINS)
+                sched_yield();
+        changed = watch_count(watch);
+        pthread_join(thread, NULL);
+        partition_unref(partition);
+        assert_int_equal(changed, 1);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -191,6 +224,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_second_waiter_takes_the_place_of_the_first, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_partition_that_goes_away_is_let_go_and_told, set_up, tear_down),
         cmocka_unit_test_setup_teardown(watchers_and_partitions_may_go_at_the_same_time, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_partition_is_reported_in_the_step_that_removes_it, set_up,
+                                        tear_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
