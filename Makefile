@@ -94,7 +94,7 @@ MANUALS    := $(addprefix $(BUILD)/man/,penstock.1 penstockd.8 libpenstock.3)
 all: $(BUILD)/penstockd $(BUILD)/penstock $(CLIENT_A) $(CLIENT_SO) $(MANUALS) ## build the daemon, the command line, the library and the manuals (default)
 
 help: ## list the targets
-	@awk -F':.*## ' '/^[a-z][a-z-]*:.*## /{printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^[a-z][a-z_.-]*:.*## /{printf "  %-22s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 clean: ## remove every build tree
 	rm -rf build
@@ -252,23 +252,26 @@ $(FUZZ_BIN): $(BUILD)/%: $(BUILD)/%.o $(FUZZ_OBJ) $(CLI_LIB) $(SUPPORT_LIB) $(BR
 	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(if $(FUZZ_MAIN),,-fsanitize=fuzzer) $(EVENT_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 
 .PHONY: unit-bins fuzz-bins
-unit-bins: $(UNIT_BIN) $(FUZZ_BIN) $(BUILD)/penstockd-faults $(STATIC)
+unit-bins: $(UNIT_BIN) $(FUZZ_BIN) $(BUILD)/penstockd-faults
 fuzz-bins: $(FUZZ_BIN)
 
 # --- checks ---
-.PHONY: deps check check-unit check-integration check-sanitize check-threads check-clients check-cluster check-browser check-librdkafka fuzz soak lint demo install uninstall format
+.PHONY: deps check check-slow check-unit check-integration check-sanitize check-threads check-clients check-cluster check-browser check-librdkafka fuzz soak lint demo install uninstall format
 JOBS ?= 2
 
 deps: ## install the packages needed to build and test (Debian, Ubuntu), as conf/deps.sh does where there is no make yet
 	conf/deps.sh
 
-check: all unit-bins lint-quick ## every quick test: unit, protocol vectors, integration with a real daemon
-	tests/run --jobs $(JOBS) --build $(BUILD)
+check: all unit-bins lint-quick ## the quick tests: unit, protocol vectors, integration with a real daemon (2 minutes)
+	tests/run --jobs $(JOBS) --build $(BUILD) --speed quick
+
+check-slow: all unit-bins $(STATIC) ## the tests in tests/slow.txt: simulations, long scenarios, packages and the image
+	tests/run --jobs $(JOBS) --build $(BUILD) --speed slow
 
 check-unit: unit-bins ## the unit tests alone
 	tests/run --jobs $(JOBS) --build $(BUILD) --only unit
 
-check-integration: all unit-bins ## the tests that run the daemon alone
+check-integration: all unit-bins $(STATIC) ## the tests that run the daemon alone
 	tests/run --jobs $(JOBS) --build $(BUILD) --only integration
 
 check-sanitize: ## unit and integration tests under ASan+UBSan, threaded tests under TSan
@@ -333,7 +336,13 @@ lint: lint-quick generated ## layers, headers that compile alone, clang-format, 
 format: ## lay out all sources as .clang-format says
 	git ls-files '*.c' '*.h' | xargs clang-format -i
 
-demo: all ## start a broker, produce a file, consume it back, stop
+# For editors and clangd.  A dry run prints every compiler command; the first prerequisite makes the generated headers.
+compile_commands.json: generated FORCE ## write the compilation database for editors
+	$(Q)$(MAKE) --no-print-directory -nB V=1 all unit-bins | conf/compile_commands.py >$@
+
+# A plain `make demo` uses every core; with -j it uses what -j says.
+demo: ## start a broker, produce a file, consume it back, stop
+	$(Q)$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) $(BUILD)/penstockd $(BUILD)/penstock
 	tests/demo.sh $(BUILD)
 
 # What root has built stays with the owner of the tree, who builds here again without sudo.

@@ -1,0 +1,48 @@
+# Runs the steps of .ci/run side by side.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+jobs:
+  list:
+    runs-on: ubuntu-latest
+    outputs:
+      steps: ${{ steps.list.outputs.steps }}
+    steps:
+      - uses: actions/checkout@v4
+      - id: list
+        run: echo "steps=$(.ci/run --list | jq -cnR '[inputs]')" >>"$GITHUB_OUTPUT"
+
+  step:
+    needs: list
+    name: ${{ matrix.step }}
+    runs-on: ubuntu-latest
+    # The versions of the compilers and of clang-format are Debian 12's. Tests of full and failing disks mount file systems.
+    container:
+      image: debian:12
+      options: --privileged --init
+    timeout-minutes: 35
+    strategy:
+      fail-fast: false
+      matrix:
+        step: ${{ fromJSON(needs.list.outputs.steps) }}
+    steps:
+      - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates git
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # some tests build earlier releases
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/run ${{ matrix.step }}
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-${{ matrix.step }}
+          path: |
+            build/ci.log
+            build/*/*-logs
