@@ -284,12 +284,16 @@ def a_session_ends_unless_its_client_logs_in_again():
 
 def a_session_is_renewed_once_a_second():
     """For the first time at once."""
-    client = log_in("LONG", "alice", "alice-secret")
-    began = time.monotonic()
-    assert handshake(client, "PLAIN")[0] == 0
-    assert authenticate(client, plain("alice", "alice-secret"))["sessionLifetimeMs"] == 600000
-    answer = handshake(client, "PLAIN")
-    assert answer == (34, []) or time.monotonic() - began >= 1
+    def renew_twice_within_a_second():
+        client = log_in("LONG", "alice", "alice-secret")
+        began = time.monotonic()
+        assert handshake(client, "PLAIN")[0] == 0
+        assert authenticate(client, plain("alice", "alice-secret"))["sessionLifetimeMs"] == 600000
+        response = handshake(client, "PLAIN")
+        return (client, response) if time.monotonic() - began < 1 else None
+
+    client, response = wait_for(renew_twice_within_a_second, "an attempt that takes less than a second", 60)
+    assert response == (34, [])
     assert is_served(client)
     time.sleep(1)
     assert handshake(client, "PLAIN")[0] == 0

@@ -122,6 +122,13 @@ def small_batches_land_in_the_mapped_tail():
     assert broker.client().read_all("busy") == values
 
 
+def is_waiting_for_the_reader(client):
+    """Whether the daemon's end of the connection is probing a closed window: timer 4 in /proc/net/tcp."""
+    ends = [":%04X" % client.socket.getpeername()[1], ":%04X" % client.socket.getsockname()[1]]
+    with open("/proc/net/tcp") as table:
+        return any([row[1][-5:], row[2][-5:]] == ends and row[5].startswith("04:") for row in map(str.split, table))
+
+
 def a_slow_reader_gets_a_large_answer():
     assert broker.client().create_topic("large")[0] == 0
     data = [os.urandom(900000) for _ in range(6)]
@@ -131,7 +138,7 @@ def a_slow_reader_gets_a_large_answer():
     slow = Encrypted(receive_buffer=65536)
     part = struct.pack(">iqqi", 0, 0, -1, 50 << 20)
     slow.send(1, 6, struct.pack(">iiiib", -1, 0, 1, 50 << 20, 0) + array([string("large") + array([part])]))
-    time.sleep(0.3)  # both sockets are full by then
+    wait_for(lambda: is_waiting_for_the_reader(slow), "the daemon's socket to fill up")
     assert fast.api_versions()
     reader = slow.receive()[1]
     reader.data = reader.data[reader.data.index(string("large")) + 7:]

@@ -379,7 +379,7 @@ static void metadata_transactions_are_seen_whole_or_not_at_all(void **state)
     assert_false(has_topic(f, "aborted"));
     controller_add(&f->controller, RECORD_BEGIN_TRANSACTION, 0, &begin_transaction_record_schema, &begin);
     controller_add_topic(&f->controller, "first", 3);
-    usleep(100000); /* several answers later it is still not there */
+    await_many_fetches(f);
     assert_false(has_topic(f, "first"));
     controller_add_topic(&f->controller, "second", 4);
     controller_add(&f->controller, RECORD_END_TRANSACTION, 0, &end_transaction_record_schema, &end);
@@ -442,7 +442,7 @@ static void only_committed_records_count(void **state)
     wait_for_topic(f, "early");
     controller_commit(&f->controller, 3);
     controller_add_topic(&f->controller, "late", 2);
-    usleep(100000);
+    await_many_fetches(f);
     assert_false(has_topic(f, "late"));
     controller_commit(&f->controller, INT64_MAX);
     wait_for_topic(f, "late");
