@@ -4,54 +4,37 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const char help[] =
+static const char usage[] =
     "usage: penstock acls allow USER OPERATION,... RESOURCE NAME...\n"
     "       penstock acls deny USER OPERATION,... RESOURCE NAME...\n"
     "       penstock acls list [USER]...\n"
-    "       penstock acls delete USER [OPERATION,... [RESOURCE [NAME]...]]   (all that fit)\n"
+    "       penstock acls delete USER [OPERATION,... [RESOURCE [NAME]...]]   (all that match)\n"
     "       penstock acls check USER OPERATION RESOURCE NAME\n"
     "\n"
-    "USER       alice; '*' is everybody, logged in or not\n"
+    "USER       alice; '*' is every user, authenticated or not\n"
     "OPERATION  read, write, create, delete, alter, describe, describe-configs, alter-configs, all;\n"
-    "           of the cluster also cluster-action and idempotent-write\n"
+    "           for the cluster also cluster-action and idempotent-write\n"
     "RESOURCE   topic, group, transactional-id, cluster (which has no NAME)\n"
-    "NAME       '*' is all\n"
+    "NAME       '*' is every name\n"
     "\n"
-    "What is denied stays denied, whatever else is allowed. list prints what allow and deny take, and\n"
-    "check says which entry decides; it ends with 1 if the answer is no.\n"
-    "\n"
-    "  -P, --prefix             NAME is a beginning: all that begin so\n"
-    "  -H, --host ADDRESS,...   only from there\n"
-    "  -G, --group GROUP        allow, deny: to read this group, too; list: what counts for this group\n"
-    "  -t, --topic TOPIC        list: what counts for this topic\n"
-    "  -b, -F, -X, -J, -q, -h   see penstock --help\n"
-    "\n"
-    "Examples:\n"
+    "A deny overrides every allow.  list prints ACLs in the form that allow and deny accept.  check shows\n"
+    "which ACL decides, and exits with 1 if access is denied.\n";
+
+static const char examples[] =
     "  penstock acls allow alice read topic orders -G billing\n"
     "  penstock acls allow bob write,create topic orders- --prefix --host 10.0.0.7\n"
     "  penstock acls list -t orders\n"
     "  penstock acls check alice read topic orders\n"
     "  penstock acls delete alice read topic orders\n";
 
-static const struct cli_option options[] = {{'P', "prefix", false, "allow,deny,delete"},
-                                            {'H', "host", true, "allow,deny,delete,check"},
-                                            {'G', "group", true, "allow,deny,list"},
-                                            {'t', "topic", true, "list"}};
-
-static bool take_acls_option(void *arg, const char *name, const char *value)
-{
-    struct acls *acls = arg;
-
-    if (strcmp(name, "prefix") == 0)
-        acls->prefix = true;
-    else if (strcmp(name, "host") == 0)
-        acls->hosts = value;
-    else if (strcmp(name, "group") == 0)
-        acls->group = value;
-    else
-        acls->topic = value;
-    return true;
-}
+static const struct cli_flag flags[] = {
+    {'P', "prefix", NULL, CLI_SWITCH(struct acls, prefix), "allow,deny,delete", "NAME is a prefix"},
+    {'H', "host", "ADDRESS,...", CLI_TEXT(struct acls, hosts), "allow,deny,delete,check",
+     "only for clients at these IP addresses"},
+    {'G', "group", "GROUP", CLI_TEXT(struct acls, group), "allow,deny,list",
+     "also allow or deny reading this group, or list the ACLs that apply to it"},
+    {'t', "topic", "TOPIC", CLI_TEXT(struct acls, topic), "list", "only the ACLs that apply to this topic"},
+};
 
 /* outcome NULL: it was only found. */
 static void tell_acl(const struct acls *acls, const char *outcome, const struct pst_acl *acl)
@@ -286,12 +269,8 @@ static const struct cli_verb verbs[] = {{"allow", "USER OPERATION RESOURCE [NAME
                                         {"check", "USER OPERATION RESOURCE [NAME]...", acls_check},
                                         {NULL, NULL, NULL}};
 
-static const struct cli_syntax syntax = {.command = "acls",
-                                         .help = help,
-                                         .options = options,
-                                         .option_count = sizeof options / sizeof options[0],
-                                         .take = take_acls_option,
-                                         .verbs = verbs};
+static const struct cli_syntax syntax = {
+    .command = "acls", .usage = usage, .examples = examples, CLI_FLAGS(flags), .verbs = verbs};
 
 int cli_acls(int argc, char **argv)
 {

@@ -16,42 +16,28 @@
 #include <time.h>
 #include <unistd.h>
 
-static const char help[] =
+static const char usage[] =
     "usage: penstock certs [OPTION]... DIRECTORY\n"
     "\n"
-    "Makes certificates for encrypted connections, signed by an authority of your own: for tests and\n"
-    "small sites.  The first time the directory gets\n"
+    "Creates TLS certificates signed by your own CA, for tests and small sites.  The first run writes:\n"
     "\n"
-    "  ca.pem                 the authority, for everybody to trust\n"
-    "  ca-key.pem             its key: whoever has it can join; keep it away from brokers and clients\n"
-    "  broker.pem             a broker's key and certificate, and broker.properties for penstockd -c\n"
-    "  client.pem             a client's, and client.properties for -F and Java; its name is the user\n"
+    "  ca.pem                 the CA certificate, which brokers and clients trust\n"
+    "  ca-key.pem             the CA's key; keep it away from brokers and clients\n"
+    "  broker.pem             the broker's key and certificate; broker.properties is for penstockd -c\n"
+    "  client.pem             a client's key and certificate; client.properties is for -F and Java\n"
     "\n"
-    "With --user clients log in with a password instead, and may do what access control entries allow:\n"
+    "With --user, clients log in with a password instead, and ACLs decide what they may do:\n"
     "\n"
-    "  data                   the broker's data directory, where the first user is known\n"
-    "  USER.properties        settings and password of that user, who may do everything\n"
+    "  data                   the broker's data directory, which holds the first user\n"
+    "  USER.properties        the settings and password of that user, who is a super user\n"
     "\n"
-    "    penstockd -c DIRECTORY/broker.properties\n"
-    "    penstock topics list -F DIRECTORY/USER.properties\n"
-    "\n"
-    "Later more of them are added, by the same authority.\n"
-    "\n"
-    "  -H, --host NAME,...    names and addresses under which clients reach the broker (default:\n"
-    "                         those that it has, or localhost and this machine's name)\n"
-    "      --broker NAME      only for this broker: NAME.pem\n"
-    "      --client NAME      only for this client\n"
-    "      --user NAME        a broker that asks for a login, and its first user\n"
-    "      --days N           how long they are good (default: 730; the authority: 10 years)\n"
-    "      --replace          put new ones into the place of those that are there; brokers notice\n"
-    "  -J, -q, -h             see penstock --help\n"
-    "\n"
-    "Examples:\n"
-    "  penstock certs tls\n"
-    "  penstock certs safe --user admin\n"
-    "  penstock certs tls --broker kafka-2 --host kafka-2.example.com,10.0.0.2\n"
-    "  penstock certs tls --client alice\n"
-    "  penstock certs tls --client alice --replace\n";
+    "Later runs add certificates signed by the same CA.\n";
+
+static const char examples[] = "  penstock certs tls\n"
+                               "  penstock certs safe --user admin\n"
+                               "  penstock certs tls --broker kafka-2 --host kafka-2.example.com,10.0.0.2\n"
+                               "  penstock certs tls --client alice\n"
+                               "  penstock certs tls --client alice --replace\n";
 
 #define AUTHORITY_DAYS  3650
 #define PEM_BYTES_MAX   65536u
@@ -72,10 +58,6 @@ struct certs {
     struct identity authority;
 };
 
-static const struct cli_option options[] = {{'H', "host", true, NULL}, {0, "broker", true, NULL},
-                                            {0, "client", true, NULL}, {0, "user", true, NULL},
-                                            {0, "days", true, NULL},   {0, "replace", false, NULL}};
-
 /* ---- the command line ---- */
 
 /* It becomes a file's name. */
@@ -93,8 +75,9 @@ static bool take_certs_name(const struct certs *certs, const char *name, const c
     return true;
 }
 
-static bool take_hosts(struct certs *certs, const char *hosts)
+static bool take_hosts(void *arg, const char *hosts)
 {
+    struct certs *certs = arg;
     struct str list = str_of(hosts), host;
 
     while (str_next_item(&list, &host)) {
@@ -116,23 +99,40 @@ static bool take_hosts(struct certs *certs, const char *hosts)
     return true;
 }
 
-static bool take_certs_option(void *arg, const char *name, const char *value)
+static bool take_broker_name(void *arg, const char *name)
 {
     struct certs *certs = arg;
 
-    if (strcmp(name, "host") == 0)
-        return take_hosts(certs, value);
-    if (strcmp(name, "broker") == 0)
-        return take_certs_name(certs, value, &certs->broker);
-    if (strcmp(name, "client") == 0)
-        return take_certs_name(certs, value, &certs->client);
-    if (strcmp(name, "user") == 0)
-        return take_certs_name(certs, value, &certs->user);
-    if (strcmp(name, "days") == 0)
-        return cli_number(&certs->cli, "--days", value, 1, AUTHORITY_DAYS, &certs->days);
-    certs->replace = true;
-    return true;
+    return take_certs_name(certs, name, &certs->broker);
 }
+
+static bool take_client_name(void *arg, const char *name)
+{
+    struct certs *certs = arg;
+
+    return take_certs_name(certs, name, &certs->client);
+}
+
+static bool take_user_name(void *arg, const char *name)
+{
+    struct certs *certs = arg;
+
+    return take_certs_name(certs, name, &certs->user);
+}
+
+static const struct cli_flag flags[] = {
+    {'H', "host", "NAME,...", CLI_CALL(take_hosts), NULL,
+     "the names and addresses that clients use to reach the broker; the first is advertised (default: those "
+     "of its certificate, else this machine's)"},
+    {0, "broker", "NAME", CLI_CALL(take_broker_name), NULL, "create only this broker's files"},
+    {0, "client", "NAME", CLI_CALL(take_client_name), NULL,
+     "create only this client's files; NAME is its user name"},
+    {0, "user", "NAME", CLI_CALL(take_user_name), NULL, "require a login, and create this first user"},
+    {0, "days", "N", CLI_NUMBER(struct certs, days, 1, AUTHORITY_DAYS), NULL,
+     "validity in days (default: 730; the CA is valid for 10 years)"},
+    {0, "replace", NULL, CLI_SWITCH(struct certs, replace), NULL,
+     "replace existing files; a running broker reloads its certificate"},
+};
 
 /* ---- files ---- */
 
@@ -487,12 +487,8 @@ static int run_certs(struct certs *certs)
     return CLI_OK;
 }
 
-static const struct cli_syntax syntax = {.command = "certs",
-                                         .help = help,
-                                         .options = options,
-                                         .option_count = sizeof options / sizeof options[0],
-                                         .take = take_certs_option,
-                                         .without = "bFXt"};
+static const struct cli_syntax syntax = {
+    .command = "certs", .usage = usage, .examples = examples, CLI_FLAGS(flags), .without = "bFXt"};
 
 int cli_certs(int argc, char **argv)
 {

@@ -5,6 +5,7 @@
 #ifndef PENSTOCK_CLIENT_CLI_CLI_H
 #define PENSTOCK_CLIENT_CLI_CLI_H
 
+#include "client/cli/flags.h"
 #include "client/include/penstock/penstock.h"
 
 #include <stdbool.h>
@@ -22,17 +23,6 @@ enum {
 #define CLI_TIMEOUT_MS 30000 /* of one call, once a broker has answered */
 #define CLI_CONNECT_MS 5000  /* for that first answer; request.timeout.ms or max.block.ms change it */
 
-/* A command's own option. */
-struct cli_option {
-    char letter;      /* 0: none */
-    const char *name; /* long, without dashes */
-    bool has_value;
-    const char *verbs; /* "create,delete": only they take it; NULL: all do */
-};
-
-/* value NULL: the option has none.  False: complained. */
-typedef bool (*cli_option_fn)(void *arg, const char *name, const char *value);
-
 /* What a command does: list in "topics list".  `words` follow it, as the help writes them: "TOPIC COUNT",
  * "TOPIC...", "[GROUP]...", or "". */
 struct cli_verb {
@@ -44,11 +34,11 @@ struct cli_verb {
 
 /* What may stand on a command's line. */
 struct cli_syntax {
-    const char *command; /* "topics" */
-    const char *help;
-    const struct cli_option *options;
-    size_t option_count; /* at most 64 */
-    cli_option_fn take;
+    const char *command;  /* "topics" */
+    const char *usage;    /* the help above the flags */
+    const char *examples; /* the help below them */
+    const struct cli_flag *flags;
+    size_t flag_count;            /* at most 64 */
     const char *without;          /* letters of the common options that mean nothing to it; NULL: none */
     const struct cli_verb *verbs; /* ends with a NULL name; NULL: it has none */
 };
@@ -61,6 +51,7 @@ struct cli {
     struct pst_client *client;   /* by cli_connect */
     bool json;                   /* -J */
     bool quiet;                  /* -q */
+    bool help;                   /* -h */
     bool broker_named;           /* -b */
     uint64_t given;              /* own options, a bit for each row of the syntax */
     struct cli_watcher *watcher; /* connect.c */
@@ -80,13 +71,21 @@ extern const struct cli_command cli_commands[]; /* ends with a NULL name */
 
 /* Reads the common options (-b, -F, -X, -J, -q, -t, -h) and the command's own; words that are no options, and
  * all after "--", are collected in argv.  Returns CLI_OK to go on, or how to end (the reason, or the help,
- * was printed).  `arg` is for `take`.  A cli->config that is there already keeps its settings; else it must
- * be NULL. */
+ * was printed).  `arg` receives the flags.  A cli->config that is there already keeps its settings; else it
+ * must be NULL. */
 int cli_read(struct cli *cli, const struct cli_syntax *syntax, int argc, char **argv, void *arg);
 /* Runs the verb that the first word names, after checking its words and options. */
 int cli_run_verb(struct cli *cli, void *arg);
 /* The name that was probably meant; NULL: none is like it. */
 const char *cli_guess(const char *word, const char *const *names, size_t count);
+/* Prints the help for the flags that all commands share. */
+void cli_print_common_flags(FILE *out);
+
+/* Sets a client setting.  False: the error was printed. */
+bool cli_set(const struct cli *cli, const char *key, const char *value);
+/* For CLI_CALL in a command whose struct begins with its struct cli: sets acks, and disables idempotence
+ * unless it is "all". */
+bool cli_set_acks(void *cli, const char *acks);
 /* -X KEY=VALUE, and -F FILE: client.properties as Java's clients have it.  False: complained. */
 bool cli_set_pair(struct cli *cli, const char *pair);
 bool cli_load_settings(struct cli *cli, const char *path);

@@ -19,20 +19,73 @@ static bool set_broker(const struct cli *cli, const char *from, const char *addr
     return false;
 }
 
-static const struct cli_option common_options[] = {
-    {'b', "bootstrap-server", true, NULL},
-    {'F', "config", true, NULL},
-    {'F', "command-config", true, NULL},
-    {'X', "set", true, NULL},
-    {'J', "json", false, NULL},
-    {'q', "quiet", false, NULL},
-    {'t', "topic", true, NULL},
-    {'h', "help", false, NULL},
+static bool take_broker(void *arg, const char *address)
+{
+    struct cli *cli = arg;
+
+    cli->broker_named = true;
+    return set_broker(cli, "-b", address);
+}
+
+static bool take_settings_file(void *cli, const char *path)
+{
+    return cli_load_settings(cli, path);
+}
+
+static bool take_setting(void *cli, const char *pair)
+{
+    return cli_set_pair(cli, pair);
+}
+
+static bool take_topic_word(void *arg, const char *topic)
+{
+    struct cli *cli = arg;
+
+    cli->argv[cli->argc++] = (char *)(uintptr_t)topic; /* argv has room, because -t came from it */
+    return true;
+}
+
+static const struct cli_flag common_flags[] = {
+    {'b', "bootstrap-server", "HOST:PORT", CLI_CALL(take_broker), NULL,
+     "the broker (default: from -F, else $PENSTOCK_BROKER, else " DEFAULT_BROKER ")"},
+    {'F', "config", "FILE", CLI_CALL(take_settings_file), NULL,
+     "a properties file with client settings, in Java's or kcat's format"},
+    {'F', "command-config", "FILE", CLI_CALL(take_settings_file), NULL, NULL},
+    {'X', "set", "KEY=VALUE", CLI_CALL(take_setting), NULL,
+     "a client setting, by its Kafka name (linger.ms, acks, ...)"},
+    {'J', "json", NULL, CLI_SWITCH(struct cli, json), NULL,
+     "print one JSON object per line; produce reads such lines"},
+    {'q', "quiet", NULL, CLI_SWITCH(struct cli, quiet), NULL, "print no hints and no progress"},
+    {'t', "topic", "TOPIC", CLI_CALL(take_topic_word), NULL,
+     "the same as a TOPIC argument, for commands that take topics"},
+    {'h', "help", NULL, CLI_SWITCH(struct cli, help), NULL, "show the command's help, with examples"},
 };
+#define COMMON_FLAG_COUNT (sizeof common_flags / sizeof common_flags[0])
+
+void cli_print_common_flags(FILE *out)
+{
+    cli_flags_print(common_flags, COMMON_FLAG_COUNT, out);
+}
+
+static bool accepts_common(const struct cli_syntax *syntax, char letter)
+{
+    return syntax->without == NULL || strchr(syntax->without, letter) == NULL;
+}
+
+static void print_command_help(const struct cli_syntax *syntax)
+{
+    printf("%s\n", syntax->usage);
+    cli_flags_print(syntax->flags, syntax->flag_count, stdout);
+    fputs("  ", stdout);
+    for (const char *letter = "bFXJq"; *letter != '\0'; letter++)
+        if (accepts_common(syntax, *letter))
+            printf("-%c, ", *letter);
+    printf("-h   see penstock --help\n\nExamples:\n%s", syntax->examples);
+}
 
 /* By its letter, or by its long name when the letter is 0. */
-static const struct cli_option *find_cli_option(const struct cli_option *options, size_t count, char letter,
-                                                struct str name)
+static const struct cli_flag *find_flag(const struct cli_flag *options, size_t count, char letter,
+                                        struct str name)
 {
     for (size_t i = 0; i < count; i++) {
         if (letter != '\0' ? options[i].letter == letter
@@ -43,30 +96,13 @@ static const struct cli_option *find_cli_option(const struct cli_option *options
 }
 
 /* CLI_OK, CLI_USAGE or CLI_HELP. */
-static int take_common(struct cli *cli, char letter, const char *value)
+static int take_common(struct cli *cli, const struct cli_flag *flag, const char *value)
 {
-    if (letter == 'h')
-        return CLI_HELP;
-    if (cli->syntax->without != NULL && strchr(cli->syntax->without, letter) != NULL)
-        return cli_usage(cli, "-%c has no meaning here", letter);
-    switch (letter) {
-    case 'b':
-        cli->broker_named = true;
-        return set_broker(cli, "-b", value) ? CLI_OK : CLI_USAGE;
-    case 'F':
-        return cli_load_settings(cli, value) ? CLI_OK : CLI_USAGE;
-    case 'X':
-        return cli_set_pair(cli, value) ? CLI_OK : CLI_USAGE;
-    case 'J':
-        cli->json = true;
-        return CLI_OK;
-    case 'q':
-        cli->quiet = true;
-        return CLI_OK;
-    default: /* -t: argv has room, it stood there */
-        cli->argv[cli->argc++] = (char *)(uintptr_t)value;
-        return CLI_OK;
-    }
+    if (!accepts_common(cli->syntax, flag->letter))
+        return cli_usage(cli, "-%c has no meaning here", flag->letter);
+    if (!cli_flag_apply(cli, flag, value, cli))
+        return CLI_USAGE;
+    return cli->help ? CLI_HELP : CLI_OK;
 }
 
 /* The words of the command line, and what explains them. */
@@ -90,17 +126,16 @@ static int read_option(struct reading *reading, char letter, struct str name, co
                        bool *ret_used)
 {
     const struct cli_syntax *syntax = reading->cli->syntax;
-    const struct cli_option *option = find_cli_option(syntax->options, syntax->option_count, letter, name);
+    const struct cli_flag *option = find_flag(syntax->flags, syntax->flag_count, letter, name);
     bool is_common = option == NULL;
     const char *value = rest;
 
     if (is_common)
-        option =
-            find_cli_option(common_options, sizeof common_options / sizeof common_options[0], letter, name);
-    if (option == NULL || (letter == '\0' && !option->has_value && rest != NULL))
+        option = find_flag(common_flags, COMMON_FLAG_COUNT, letter, name);
+    if (option == NULL || (letter == '\0' && option->value == NULL && rest != NULL))
         return cli_usage(reading->cli, "unknown option '%s'", reading->argv[reading->at]);
-    *ret_used = option->has_value;
-    if (option->has_value && (value == NULL || (letter != '\0' && value[0] == '\0'))) {
+    *ret_used = option->value != NULL;
+    if (*ret_used && (value == NULL || (letter != '\0' && value[0] == '\0'))) {
         if (reading->at + 1 == reading->argc)
             return cli_usage(reading->cli, "option '%s' needs a value", reading->argv[reading->at]);
         value = reading->argv[++reading->at];
@@ -108,9 +143,9 @@ static int read_option(struct reading *reading, char letter, struct str name, co
     if (is_common ? strchr(reading->round, option->letter) == NULL : reading->round != LAST_ROUND)
         return CLI_OK;
     if (is_common)
-        return take_common(reading->cli, option->letter, value);
-    reading->cli->given |= UINT64_C(1) << (option - syntax->options);
-    return syntax->take(reading->arg, option->name, option->has_value ? value : NULL) ? CLI_OK : CLI_USAGE;
+        return take_common(reading->cli, option, value);
+    reading->cli->given |= UINT64_C(1) << (option - syntax->flags);
+    return cli_flag_apply(reading->cli, option, *ret_used ? value : NULL, reading->arg) ? CLI_OK : CLI_USAGE;
 }
 
 /* "--name", "--name=value", "-n", "-nVALUE", "-abc". */
@@ -162,13 +197,13 @@ int cli_read(struct cli *cli, const struct cli_syntax *syntax, int argc, char **
                         .argv = argv};
     if (cli->config == NULL)
         return CLI_FAILED;
-    if ((syntax->without == NULL || strchr(syntax->without, 'b') == NULL) &&
+    if (accepts_common(syntax, 'b') &&
         !set_broker(cli, "PENSTOCK_BROKER", broker != NULL ? broker : DEFAULT_BROKER))
         return CLI_USAGE;
     for (size_t i = 0; i < sizeof rounds / sizeof rounds[0] && result == CLI_OK; i++)
         result = read_words(&reading, rounds[i]);
     if (result == CLI_HELP)
-        fputs(syntax->help, stdout);
+        print_command_help(syntax);
     return result;
 }
 
@@ -276,10 +311,10 @@ int cli_run_verb(struct cli *cli, void *arg)
         verb++;
     if (verb->name == NULL)
         return unknown_verb(cli);
-    for (size_t i = 0; i < syntax->option_count; i++)
-        if ((cli->given >> i & 1) != 0 && !has_verb(syntax->options[i].verbs, verb->name))
-            return cli_usage(cli, "--%s has no meaning for %s, only for %s", syntax->options[i].name,
-                             verb->name, syntax->options[i].verbs);
+    for (size_t i = 0; i < syntax->flag_count; i++)
+        if ((cli->given >> i & 1) != 0 && !has_verb(syntax->flags[i].verbs, verb->name))
+            return cli_usage(cli, "--%s has no meaning for %s, only for %s", syntax->flags[i].name,
+                             verb->name, syntax->flags[i].verbs);
     if (!word_count_fits(verb->words, cli->argc - 1))
         return cli_usage(cli, "expected: %s%s%s", verb->name, verb->words[0] == '\0' ? " alone" : " ",
                          verb->words);

@@ -39,6 +39,23 @@ void cli_forget_settings(struct cli *cli)
     cli->key_count = 0;
 }
 
+bool cli_set(const struct cli *cli, const char *key, const char *value)
+{
+    struct pst_error error;
+
+    if (pst_config_set(cli->config, key, value, &error) == 0)
+        return true;
+    cli_complain(cli, "%s", error.text);
+    return false;
+}
+
+bool cli_set_acks(void *cli, const char *acks)
+{
+    bool is_all = strcmp(acks, "all") == 0 || strcmp(acks, "-1") == 0;
+
+    return (is_all || cli_set(cli, "enable.idempotence", "false")) && cli_set(cli, "acks", acks);
+}
+
 bool cli_set_pair(struct cli *cli, const char *pair)
 {
     const char *equals = strchr(pair, '=');

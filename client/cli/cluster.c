@@ -5,30 +5,22 @@
 
 #include <string.h>
 
-static const char help[] =
+static const char usage[] =
     "usage: penstock cluster ping [-J]\n"
     "       penstock cluster describe [-J]\n"
     "       penstock cluster status [-J]\n"
     "       penstock cluster api-versions [-J]\n"
     "       penstock cluster promote [OPTION]... DIRECTORY\n"
     "\n"
-    "status shows controllers, brokers, and partitions without a leader, with too few replicas in sync, or "
-    "on\n"
-    "their way to other brokers; exit status 1 when something is wrong, which the last is not.\n"
-    "promote makes the data directory of a broker that is a cluster of its own ready to join controllers of\n"
-    "Apache Kafka, with all its topics, users and settings, and says what to do next.  The broker must be "
-    "stopped.\n"
-    "\n"
-    "  -n, --dry-run             promote: say what would be done, and change nothing\n"
-    "      --controllers LIST    promote: where they will be, HOST:PORT,..., for what it "
-    "explains\n"
-    "  -b, -F, -X, -J, -q   see penstock --help\n"
-    "\n"
-    "Examples:\n"
-    "  penstock cluster status -b 127.0.0.1:9092\n"
-    "  penstock cluster promote -n /var/lib/penstock\n"
-    "  penstock cluster ping -b 127.0.0.1:9092 && echo up\n"
-    "  penstock cluster api-versions\n";
+    "status shows the controllers, the brokers, and partitions that are offline, under-replicated or being\n"
+    "reassigned.  It exits with 1 if something is wrong.  A reassignment is not an error.\n"
+    "promote prepares the data directory of a stopped standalone broker to join Apache Kafka's controllers,\n"
+    "with all its topics, users and settings, and prints the next steps.\n";
+
+static const char examples[] = "  penstock cluster status -b 127.0.0.1:9092\n"
+                               "  penstock cluster promote -n /var/lib/penstock\n"
+                               "  penstock cluster ping -b 127.0.0.1:9092 && echo up\n"
+                               "  penstock cluster api-versions\n";
 
 static int ping(void *arg)
 {
@@ -109,19 +101,12 @@ struct cluster_command {
     bool dry_run;
 };
 
-static const struct cli_option options[] = {{'n', "dry-run", false, "promote"},
-                                            {0, "controllers", true, "promote"}};
-
-static bool take_cluster_option(void *arg, const char *name, const char *value)
-{
-    struct cluster_command *command = arg;
-
-    if (strcmp(name, "dry-run") == 0)
-        command->dry_run = true;
-    else
-        command->controllers = value;
-    return true;
-}
+static const struct cli_flag flags[] = {
+    {'n', "dry-run", NULL, CLI_SWITCH(struct cluster_command, dry_run), "promote",
+     "show what would be done and change nothing"},
+    {0, "controllers", "LIST", CLI_TEXT(struct cluster_command, controllers), "promote",
+     "the controllers' addresses (HOST:PORT,...) to use in the printed steps"},
+};
 
 static int promote(void *arg)
 {
@@ -138,10 +123,9 @@ static const struct cli_verb verbs[] = {{"ping", "", ping},
                                         {NULL, NULL, NULL}};
 
 static const struct cli_syntax syntax = {.command = "cluster",
-                                         .help = help,
-                                         .options = options,
-                                         .option_count = sizeof options / sizeof options[0],
-                                         .take = take_cluster_option,
+                                         .usage = usage,
+                                         .examples = examples,
+                                         CLI_FLAGS(flags),
                                          .without = "t",
                                          .verbs = verbs};
 

@@ -6,25 +6,16 @@
 
 #define CHANGES_MAX 64
 
-static const char help[] =
+static const char usage[] =
     "usage: penstock configs describe (-t TOPIC | -n BROKER) [--all] [--docs] [NAME]...\n"
     "       penstock configs set (-t TOPIC | -n BROKER) KEY=VALUE...\n"
-    "       penstock configs delete (-t TOPIC | -n BROKER) KEY...      (back to the default)\n"
-    "       penstock configs append|subtract (-t TOPIC | -n BROKER) KEY=VALUE...   (lists)\n"
-    "\n"
-    "  -t, --topic TOPIC        of a topic\n"
-    "  -n, --node ID            of a broker; -n default: the defaults of all brokers, which win over their "
-    "files\n"
-    "  -a, --all                describe: also what has its default\n"
-    "  -d, --docs               describe: with explanations\n"
-    "      --validate-only      check, change nothing\n"
-    "  -b, -F, -X, -J, -q, -h   see penstock --help\n"
-    "\n"
-    "Examples:\n"
-    "  penstock configs describe -t orders --all --docs\n"
-    "  penstock configs set -t orders retention.ms=3600000 flush.messages=1\n"
-    "  penstock configs set -n default min.insync.replicas=1\n"
-    "  penstock configs delete -t orders retention.ms\n";
+    "       penstock configs delete (-t TOPIC | -n BROKER) KEY...      (restores the default)\n"
+    "       penstock configs append|subtract (-t TOPIC | -n BROKER) KEY=VALUE...   (for list settings)\n";
+
+static const char examples[] = "  penstock configs describe -t orders --all --docs\n"
+                               "  penstock configs set -t orders retention.ms=3600000 flush.messages=1\n"
+                               "  penstock configs set -n default min.insync.replicas=1\n"
+                               "  penstock configs delete -t orders retention.ms\n";
 
 struct configs {
     struct cli cli;
@@ -35,30 +26,17 @@ struct configs {
     bool validate_only;
 };
 
-static const struct cli_option options[] = {
-    {'t', "topic", true, NULL},
-    {'n', "node", true, NULL},
-    {'a', "all", false, "describe"},
-    {'d', "docs", false, "describe"},
-    {0, "validate-only", false, "set,delete,append,subtract"},
+static const struct cli_flag flags[] = {
+    {'t', "topic", "TOPIC", CLI_TEXT(struct configs, topic), NULL, "the settings of this topic"},
+    {'n', "node", "ID", CLI_TEXT(struct configs, node), NULL,
+     "the settings of this broker; -n default selects the cluster-wide settings, which override the brokers' "
+     "files"},
+    {'a', "all", NULL, CLI_SWITCH(struct configs, all), "describe",
+     "include settings that have their default value"},
+    {'d', "docs", NULL, CLI_SWITCH(struct configs, docs), "describe", "include each setting's documentation"},
+    {0, "validate-only", NULL, CLI_SWITCH(struct configs, validate_only), "set,delete,append,subtract",
+     "check the request and change nothing"},
 };
-
-static bool take_configs_option(void *arg, const char *name, const char *value)
-{
-    struct configs *configs = arg;
-
-    if (strcmp(name, "topic") == 0)
-        configs->topic = value;
-    else if (strcmp(name, "node") == 0)
-        configs->node = value;
-    else if (strcmp(name, "all") == 0)
-        configs->all = true;
-    else if (strcmp(name, "docs") == 0)
-        configs->docs = true;
-    else
-        configs->validate_only = true;
-    return true;
-}
 
 static void print_value(const struct configs *configs, const struct pst_config_value *value)
 {
@@ -249,12 +227,8 @@ static const struct cli_verb verbs[] = {
     {"delete", "KEY...", delete_settings},       {"append", "KEY=VALUE...", configs_append},
     {"subtract", "KEY=VALUE...", subtract},      {NULL, NULL, NULL}};
 
-static const struct cli_syntax syntax = {.command = "configs",
-                                         .help = help,
-                                         .options = options,
-                                         .option_count = sizeof options / sizeof options[0],
-                                         .take = take_configs_option,
-                                         .verbs = verbs};
+static const struct cli_syntax syntax = {
+    .command = "configs", .usage = usage, .examples = examples, CLI_FLAGS(flags), .verbs = verbs};
 
 int cli_configs(int argc, char **argv)
 {

@@ -13,47 +13,18 @@
 #define POLL_RECORDS 512
 #define POLL_MS      200
 
-static const char help[] =
-    "usage: penstock consume TOPIC [OPTION]...\n"
-    "       penstock consume -G GROUP TOPIC... [OPTION]...\n"
-    "\n"
-    "Prints the values of a topic's records, each followed by a newline.  As a member of a group it shares "
-    "the\n"
-    "partitions with the other members and goes on where the group has committed.\n"
-    "\n"
-    "  -t, --topic TOPIC        where from, instead of a TOPIC word\n"
-    "  -G, --group GROUP        join this group; a topic that begins with ^ is a pattern\n"
-    "  -p, --partition N        only this partition (default: all)\n"
-    "  -o, --offset WHERE       beginning, end (default), N, -N (N before the end), or s@WHEN (the first "
-    "at or\n"
-    "                           after that time: 2024-05-01T13:00 or milliseconds since 1970); e@WHEN: stop "
-    "at that "
-    "time;\n"
-    "                           with -G, beginning or end: for partitions without a committed offset\n"
-    "  -c, --count N            end after N records\n"
-    "  -e, --exit               end at the end of the last partition\n"
-    "  -f, --format FORMAT      %t topic, %p partition, %o offset, %T timestamp, %k key, %s value, %K and %S "
-    "their\n"
-    "                           lengths (-1: null), %R value length as 4 bytes, %h headers, %% percent,\n"
-    "                           \\n \\r \\t \\0 \\xNN as usual\n"
-    "  -K, --key-delimiter S    print key S value\n"
-    "  -D, --delimiter S        what follows each record (default: newline; \\0 for NUL, empty for nothing)\n"
-    "  -Z, --null               print NULL for a null key or value\n"
-    "  -u, --uncommitted        also records of open and aborted transactions\n"
-    "  -b, -F, -X, -J, -q, -h   see penstock --help; -J prints an object a record\n"
-    "\n"
-    "Examples:\n"
+static const char usage[] = "usage: penstock consume TOPIC [OPTION]...\n"
+                            "       penstock consume -G GROUP TOPIC... [OPTION]...\n"
+                            "\n"
+                            "Prints the value of each record, followed by a newline, or with -J each record "
+                            "as a JSON object.  With -G\n"
+                            "it joins a consumer group and continues from the group's committed offsets.\n";
+
+static const char examples[] =
     "  penstock consume orders -o beginning -e             # everything there is\n"
     "  penstock consume orders -o -10 -e                   # the last ten of each partition\n"
     "  penstock consume orders -f '%p %o %k=%s\\n'\n"
     "  penstock consume -G billing -o beginning orders payments   # each record once among all of billing\n";
-
-static const struct cli_option options[] = {
-    {'t', "topic", true, NULL},  {'G', "group", true, NULL},         {'p', "partition", true, NULL},
-    {'o', "offset", true, NULL}, {'c', "count", true, NULL},         {'e', "exit", false, NULL},
-    {'f', "format", true, NULL}, {'K', "key-delimiter", true, NULL}, {'D', "delimiter", true, NULL},
-    {'Z', "null", false, NULL},  {'u', "uncommitted", false, NULL},
-};
 
 static volatile sig_atomic_t interrupted;
 
@@ -63,19 +34,10 @@ static void on_consume_interrupt(int signal_number)
     interrupted = 1;
 }
 
-bool consume_set(struct consume *consume, const char *key, const char *value)
-{
-    struct pst_error error;
-
-    if (pst_config_set(consume->cli.config, key, value, &error) == 0)
-        return true;
-    cli_complain(&consume->cli, "%s", error.text);
-    return false;
-}
-
 /* "e@MS" is where to stop, anything else where to start. */
-static bool take_offset(struct consume *consume, const char *value)
+static bool take_offset(void *arg, const char *value)
 {
+    struct consume *consume = arg;
     if (strncmp(value, "e@", 2) != 0) {
         consume->start = value;
         return true;
@@ -86,34 +48,31 @@ static bool take_offset(struct consume *consume, const char *value)
     return false;
 }
 
-static bool take_consume_option(void *arg, const char *name, const char *value)
-{
-    struct consume *consume = arg;
-
-    if (strcmp(name, "topic") == 0)
-        consume->topic = value;
-    else if (strcmp(name, "group") == 0)
-        consume->group = value;
-    else if (strcmp(name, "partition") == 0)
-        return cli_number(&consume->cli, "--partition", value, 0, INT32_MAX, &consume->partition);
-    else if (strcmp(name, "offset") == 0)
-        return take_offset(consume, value);
-    else if (strcmp(name, "count") == 0)
-        return cli_number(&consume->cli, "--count", value, 1, INT64_MAX, &consume->count);
-    else if (strcmp(name, "exit") == 0)
-        consume->exit_at_end = true;
-    else if (strcmp(name, "format") == 0)
-        consume->printer.format = value;
-    else if (strcmp(name, "key-delimiter") == 0)
-        consume->printer.key_delimiter = value;
-    else if (strcmp(name, "delimiter") == 0)
-        consume->printer.delimiter = value;
-    else if (strcmp(name, "null") == 0)
-        consume->printer.show_null = true;
-    else
-        return consume_set(consume, "isolation.level", "read_uncommitted");
-    return true;
-}
+static const struct cli_flag flags[] = {
+    {'t', "topic", "TOPIC", CLI_TEXT(struct consume, topic), NULL, "the same as the TOPIC argument"},
+    {'G', "group", "GROUP", CLI_TEXT(struct consume, group), NULL,
+     "join this consumer group; a topic that starts with ^ is a pattern"},
+    {'p', "partition", "N", CLI_NUMBER(struct consume, partition, 0, INT32_MAX), NULL,
+     "read only this partition (default: all)"},
+    {'o', "offset", "WHERE", CLI_CALL(take_offset), NULL,
+     "start at beginning, end (default), N, -N (N before the end) or s@WHEN, or stop at e@WHEN. WHEN is "
+     "2024-05-01T13:00 or milliseconds since 1970. With -G only beginning or end, for partitions without a "
+     "committed offset"},
+    {'c', "count", "N", CLI_NUMBER(struct consume, count, 1, INT64_MAX), NULL, "exit after N records"},
+    {'e', "exit", NULL, CLI_SWITCH(struct consume, exit_at_end), NULL,
+     "exit when the end of every partition is reached"},
+    {'f', "format", "FORMAT", CLI_TEXT(struct consume, printer.format), NULL,
+     "%t topic, %p partition, %o offset, %T timestamp, %k key, %s value, %K and %S their lengths (-1: null), "
+     "%R value length as 4 bytes, %h headers, %% percent, and the escapes \\n \\r \\t \\0 \\xNN"},
+    {'K', "key-delimiter", "S", CLI_TEXT(struct consume, printer.key_delimiter), NULL,
+     "print the key and S before the value"},
+    {'D', "delimiter", "S", CLI_TEXT(struct consume, printer.delimiter), NULL,
+     "print S after each record (default: newline; \\0 for NUL)"},
+    {'Z', "null", NULL, CLI_SWITCH(struct consume, printer.show_null), NULL,
+     "print NULL for a null key or value"},
+    {'u', "uncommitted", NULL, CLI_SETTING("isolation.level", "read_uncommitted"), NULL,
+     "include records of open and aborted transactions"},
+};
 
 /* False: complained. */
 static bool assign_consumer(struct consume *consume)
@@ -263,9 +222,9 @@ static int prepare_consume(struct consume *consume)
         return code;
     /* what retention takes while it waits to be read must not end in a leap over all the rest */
     if (consume->group == NULL && !cli_has_setting(&consume->cli, "auto.offset.reset") &&
-        !consume_set(consume, "auto.offset.reset", "earliest"))
+        !cli_set(&consume->cli, "auto.offset.reset", "earliest"))
         return CLI_FAILED;
-    if (!consume_set(consume, "enable.partition.eof", "true") || !cli_connect(&consume->cli) ||
+    if (!cli_set(&consume->cli, "enable.partition.eof", "true") || !cli_connect(&consume->cli) ||
         (consume->group == NULL && !consume_choose(consume)))
         return CLI_FAILED;
     if (pst_consumer_new(consume->cli.client, &consume->consumer, &error) != 0) {
@@ -303,11 +262,8 @@ static int run_consume(struct consume *consume)
     return code;
 }
 
-static const struct cli_syntax syntax = {.command = "consume",
-                                         .help = help,
-                                         .options = options,
-                                         .option_count = sizeof options / sizeof options[0],
-                                         .take = take_consume_option};
+static const struct cli_syntax syntax = {
+    .command = "consume", .usage = usage, .examples = examples, CLI_FLAGS(flags)};
 
 int cli_consume(int argc, char **argv)
 {
@@ -317,7 +273,7 @@ int cli_consume(int argc, char **argv)
     /* without aborted records, unless -u or -X asks for them */
     consume.cli.config = pst_config_new();
     if (consume.cli.config != NULL)
-        consume_set(&consume, "isolation.level", "read_committed");
+        cli_set(&consume.cli, "isolation.level", "read_committed");
     code = cli_read(&consume.cli, &syntax, argc, argv, &consume);
 
     consume.printer.json = consume.cli.json;

@@ -47,9 +47,6 @@ struct consume {
     uint64_t printed_bytes;
 };
 
-/* False: complained. */
-bool consume_set(struct consume *consume, const char *key, const char *value);
-
 /* NULL: not read by this consumer. */
 struct part *consume_find_part(struct consume *consume, const char *topic, int32_t partition);
 bool consume_add_part(struct consume *consume, const char *topic, int32_t partition); /* false: complained */

@@ -45,9 +45,9 @@ int consume_configure_group(struct consume *consume)
     if (consume->topic == NULL && consume->cli.argc == 0)
         return cli_usage(&consume->cli, "no topic named");
     if (consume->start != NULL &&
-        !consume_set(consume, "auto.offset.reset", from_beginning ? "earliest" : "latest"))
+        !cli_set(&consume->cli, "auto.offset.reset", from_beginning ? "earliest" : "latest"))
         return CLI_FAILED;
-    return consume_set(consume, "group.id", consume->group) ? CLI_OK : CLI_USAGE;
+    return cli_set(&consume->cli, "group.id", consume->group) ? CLI_OK : CLI_USAGE;
 }
 
 bool consume_subscribe(struct consume *consume)

@@ -14,27 +14,24 @@
 #include <string.h>
 #include <unistd.h>
 
-static const char help[] =
+static const char usage[] =
     "usage: penstock doctor [TOPIC]...\n"
     "\n"
-    "Goes the way of a client with these settings and says where it ends, and what to change:\n"
+    "Connects step by step as a client would, and reports the first step that fails and what to change:\n"
     "\n"
-    "  settings      do they fit together, are the files there\n"
-    "  name, port    is there such a host, does somebody listen\n"
-    "  protocol      do both sides mean the same: encrypted or not, with a login or without\n"
-    "  certificate   is the broker's good for this host, and from an authority that is trusted\n"
-    "  login         user and password\n"
-    "  versions      do both know the same requests\n"
-    "  advertised    can the brokers be reached where they send their clients\n"
-    "  permission    does the user see any topic, or each TOPIC that is named\n"
+    "  settings      the settings are consistent, and their files exist\n"
+    "  name, port    the host name resolves, and the port is open\n"
+    "  protocol      client and broker agree on TLS and SASL\n"
+    "  certificate   the broker's certificate is valid for this host, and its CA is trusted\n"
+    "  login         the broker accepts the user and password\n"
+    "  versions      client and broker have API versions in common\n"
+    "  advertised    the brokers are reachable at their advertised addresses\n"
+    "  permission    the user can see a topic, or each TOPIC that is named\n"
     "\n"
-    "A line for each step; ends with 1 if one has failed.\n"
-    "\n"
-    "  -b, -F, -X, -J, -q, -h   see penstock --help; with -q only what failed\n"
-    "\n"
-    "Examples:\n"
-    "  penstock doctor\n"
-    "  penstock doctor -b 127.0.0.1:9092 orders\n";
+    "It prints one line per step, or with -q only failures, and exits with 1 if a step failed.\n";
+
+static const char examples[] = "  penstock doctor\n"
+                               "  penstock doctor -b 127.0.0.1:9092 orders\n";
 
 #define MISSING_TOPIC "penstock-doctor-looks-for-nothing"
 
@@ -369,7 +366,7 @@ static int examine(struct doctor *doctor)
     return doctor->failed ? CLI_FAILED : CLI_OK;
 }
 
-static const struct cli_syntax syntax = {.command = "doctor", .help = help};
+static const struct cli_syntax syntax = {.command = "doctor", .usage = usage, .examples = examples};
 
 int cli_doctor(int argc, char **argv)
 {

@@ -12,28 +12,19 @@
 #include <string.h>
 #include <sys/stat.h>
 
-static const char help[] =
+static const char usage[] =
     "usage: penstock du [OPTION]... [TOPIC]...\n"
     "       penstock du -d DIRECTORY [OPTION]... [TOPIC]...\n"
     "       penstock du -l [OPTION]...\n"
     "\n"
-    "Shows how much space topics take, the largest last.  Asks the brokers; with -d counts the files of a "
-    "data\n"
-    "directory, Penstock's or Apache Kafka's, running or not, with indexes and what waits to be deleted.\n"
-    "Mapped are busy partitions whose batches are copied into mapped memory instead of written.\n"
-    "\n"
-    "  -d, --directory DIR   count the files there (log.dirs); may be repeated\n"
-    "  -p, --partitions      a line for each partition\n"
-    "  -l, --log-dirs        a line for each log directory of the brokers instead: what is in it, and what "
-    "is "
-    "free\n"
-    "  -B, --bytes           whole bytes, not 1.2 GB\n"
-    "  -b, -F, -X, -J, -q    see penstock --help; -q leaves out the total\n"
-    "\n"
-    "Examples:\n"
-    "  penstock du\n"
-    "  penstock du -p orders\n"
-    "  penstock du -d /var/lib/penstock\n";
+    "Shows the disk usage of topics as the brokers report it, largest last.  With -d it measures the files "
+    "of a\n"
+    "Penstock or Apache Kafka data directory instead, including indexes and files that await deletion.\n"
+    "\"mapped\" counts busy partitions that the broker writes through mapped memory.  -q omits the total.\n";
+
+static const char examples[] = "  penstock du\n"
+                               "  penstock du -p orders\n"
+                               "  penstock du -d /var/lib/penstock\n";
 
 #define DIRECTORIES_MAX 64u
 
@@ -57,29 +48,26 @@ struct du {
     size_t capacity;
 };
 
-static const struct cli_option options[] = {{'d', "directory", true, NULL},
-                                            {'p', "partitions", false, NULL},
-                                            {'l', "log-dirs", false, NULL},
-                                            {'B', "bytes", false, NULL}};
-
-static bool take_du_option(void *arg, const char *name, const char *value)
+static bool add_du_directory(void *arg, const char *path)
 {
     struct du *du = arg;
 
-    if (strcmp(name, "partitions") == 0) {
-        du->by_partition = true;
-    } else if (strcmp(name, "log-dirs") == 0) {
-        du->by_directory = true;
-    } else if (strcmp(name, "bytes") == 0) {
-        du->whole_bytes = true;
-    } else if (du->directory_count == DIRECTORIES_MAX) {
+    if (du->directory_count == DIRECTORIES_MAX) {
         cli_complain(&du->cli, "more than %u directories", DIRECTORIES_MAX);
         return false;
-    } else {
-        du->directories[du->directory_count++] = value;
     }
+    du->directories[du->directory_count++] = path;
     return true;
 }
+
+static const struct cli_flag flags[] = {
+    {'d', "directory", "DIR", CLI_CALL(add_du_directory), NULL,
+     "measure this entry of log.dirs; may be repeated"},
+    {'p', "partitions", NULL, CLI_SWITCH(struct du, by_partition), NULL, "print one line per partition"},
+    {'l', "log-dirs", NULL, CLI_SWITCH(struct du, by_directory), NULL,
+     "print the used and free space of each log directory"},
+    {'B', "bytes", NULL, CLI_SWITCH(struct du, whole_bytes), NULL, "print exact bytes instead of 1.2 GB"},
+};
 
 /* ---- counting ---- */
 
@@ -313,11 +301,8 @@ static int run_du(struct du *du)
     return whole ? CLI_OK : CLI_FAILED;
 }
 
-static const struct cli_syntax syntax = {.command = "du",
-                                         .help = help,
-                                         .options = options,
-                                         .option_count = sizeof options / sizeof options[0],
-                                         .take = take_du_option};
+static const struct cli_syntax syntax = {
+    .command = "du", .usage = usage, .examples = examples, CLI_FLAGS(flags)};
 
 int cli_du(int argc, char **argv)
 {

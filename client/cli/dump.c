@@ -8,59 +8,36 @@
 #include <string.h>
 #include <sys/stat.h>
 
-static const char help[] =
+static const char usage[] =
     "usage: penstock dump [OPTION]... FILE|DIRECTORY...\n"
     "\n"
-    "Shows what is in the files of a data directory, Penstock's or Apache Kafka's, and checks it: CRCs, "
-    "sizes,\n"
-    "the order of offsets and index entries.  A directory stands for the files in it and in its partitions.\n"
-    "No broker is needed; the files of a running one may be read.\n"
+    "Shows and checks the files of a Penstock or Apache Kafka data directory: CRCs, sizes, and the order of\n"
+    "offsets and index entries.  A DIRECTORY stands for its files and those of its partitions.  The command\n"
+    "needs no broker, and can read the files of a running one.\n"
     "\n"
-    "  .log .checkpoint   record batches; with -r their records; cluster metadata, group and transaction\n"
+    "  .log .checkpoint   record batches, and with -r their records; cluster metadata, group and "
+    "transaction\n"
     "                     records are decoded\n"
     "  .index .timeindex .txnindex .snapshot   the entries\n"
-    "  checkpoints, meta.properties, partition.metadata   as they are\n"
+    "  checkpoints, meta.properties, partition.metadata   the text\n"
     "\n"
-    "  -r, --records        show records, not only batches\n"
-    "  -o, --offset N       batches that reach offset N or later\n"
-    "  -c, --count N        at most N batches or entries of each file\n"
-    "  -J, --json           a JSON object a line\n"
-    "  -q, --quiet          show only what is wrong\n"
-    "      --verify         as -q, and check that the files of a partition fit together: offsets from "
-    "segment "
-    "to\n"
-    "                       segment, index entries that lead to their batch, checkpoints the daemon can "
-    "read\n"
-    "  -h, --help           this\n"
-    "\n"
-    "Exit status 1 when something is wrong with a file.\n"
-    "\n"
-    "Examples:\n"
+    "With -q it shows only problems.  It exits with 1 if a file has a problem.\n";
+
+static const char examples[] =
     "  penstock dump /var/lib/penstock/orders-0\n"
     "  penstock dump -r /var/lib/penstock/__cluster_metadata-0/00000000000000000000.log\n"
     "  penstock dump --verify /var/lib/penstock && echo all is well\n";
 
-static const struct cli_option options[] = {
-    {'r', "records", false, NULL},
-    {'o', "offset", true, NULL},
-    {'c', "count", true, NULL},
-    {0, "verify", false, NULL},
+static const struct cli_flag flags[] = {
+    {'r', "records", NULL, CLI_SWITCH(struct dump, records), NULL, "show the records of each batch"},
+    {'o', "offset", "N", CLI_NUMBER(struct dump, from_offset, 0, INT64_MAX), NULL,
+     "skip batches that end below offset N"},
+    {'c', "count", "N", CLI_NUMBER(struct dump, count_max, 1, INT64_MAX), NULL,
+     "show at most N batches or entries of each file"},
+    {0, "verify", NULL, CLI_SWITCH(struct dump, verify), NULL,
+     "like -q, and also check that a partition's files are consistent: offsets across segments, index "
+     "entries and checkpoints"},
 };
-
-static bool take_dump_option(void *arg, const char *name, const char *value)
-{
-    struct dump *dump = arg;
-
-    if (strcmp(name, "offset") == 0)
-        return cli_number(&dump->cli, "--offset", value, 0, INT64_MAX, &dump->from_offset);
-    if (strcmp(name, "count") == 0)
-        return cli_number(&dump->cli, "--count", value, 1, INT64_MAX, &dump->count_max);
-    if (strcmp(name, "verify") == 0)
-        dump->verify = true;
-    else
-        dump->records = true;
-    return true;
-}
 
 void dump_problem(struct dump *dump, int64_t position, const char *format, ...)
 {
@@ -264,12 +241,8 @@ static int run_dump(struct dump *dump)
     return shown && dump->problem_count == 0 ? CLI_OK : CLI_FAILED;
 }
 
-static const struct cli_syntax syntax = {.command = "dump",
-                                         .help = help,
-                                         .options = options,
-                                         .option_count = sizeof options / sizeof options[0],
-                                         .take = take_dump_option,
-                                         .without = "bFXt"};
+static const struct cli_syntax syntax = {
+    .command = "dump", .usage = usage, .examples = examples, CLI_FLAGS(flags), .without = "bFXt"};
 
 int cli_dump(int argc, char **argv)
 {

@@ -7,52 +7,21 @@
 #include <string.h>
 #include <time.h>
 
-static const char help[] =
+static const char usage[] =
     "usage: penstock groups list\n"
-    "       penstock groups describe [GROUP]...      committed offsets, lag, who reads what\n"
+    "       penstock groups describe [GROUP]...      (committed offsets, lag and assignments)\n"
     "       penstock groups members [GROUP]...\n"
     "       penstock groups reset-offsets GROUP (-t TOPIC[:0,1,..])... WHERE [--execute]\n"
     "       penstock groups delete-offsets GROUP (-t TOPIC[:0,1,..])...\n"
     "       penstock groups delete GROUP...\n"
     "\n"
-    "reset-offsets shows what it would do, until --execute is given; the group must have no members.\n"
-    "\n"
-    "  -t, --topic TOPIC[:0,1]  a topic, or some of its partitions; may be repeated\n"
-    "      --all-topics         every partition the group has committed\n"
-    "      --to-earliest        WHERE: the log's start\n"
-    "      --to-latest          the log's end\n"
-    "      --to-current         where the group is: makes it explicit where nothing is committed\n"
-    "      --to-offset N\n"
-    "      --to-datetime WHEN   first record at or after 2024-05-01T13:00 (UTC, or with +02:00 after it)\n"
-    "      --by-duration D      the same, so long ago: PT2H, P1D\n"
-    "      --shift-by N         forward, or back with -N\n"
-    "      --from-file FILE     lines TOPIC,PARTITION,OFFSET as --export writes them\n"
-    "      --execute            do it\n"
-    "      --dry-run            only show it (the default)\n"
-    "      --export             show it as lines for --from-file\n"
-    "  -b, -F, -X, -J, -q, -h   see penstock --help\n"
-    "\n"
-    "Examples:\n"
+    "reset-offsets only shows the new offsets unless --execute is given.  The group must have no members.\n"
+    "WHERE is one of --to-..., --by-duration, --shift-by and --from-file.\n";
+
+static const char examples[] =
     "  penstock groups describe billing\n"
     "  penstock groups reset-offsets billing -t orders --to-earliest\n"
     "  penstock groups reset-offsets billing --all-topics --by-duration PT1H --execute\n";
-
-#define RESET "reset-offsets"
-static const struct cli_option options[] = {
-    {'t', "topic", true, RESET ",delete-offsets"},
-    {0, "all-topics", false, RESET},
-    {0, "to-earliest", false, RESET},
-    {0, "to-latest", false, RESET},
-    {0, "to-current", false, RESET},
-    {0, "to-offset", true, RESET},
-    {0, "to-datetime", true, RESET},
-    {0, "by-duration", true, RESET},
-    {0, "shift-by", true, RESET},
-    {0, "from-file", true, RESET},
-    {0, "execute", false, RESET},
-    {0, "dry-run", false, RESET},
-    {0, "export", false, RESET},
-};
 
 static bool take_reset(struct groups *groups, enum reset_kind kind)
 {
@@ -65,16 +34,56 @@ static bool take_reset(struct groups *groups, enum reset_kind kind)
     return true;
 }
 
-static bool take_time(struct groups *groups, const char *name, const char *value)
+static bool take_to_earliest(void *groups, const char *value)
 {
+    (void)value;
+    return take_reset(groups, RESET_EARLIEST);
+}
+
+static bool take_to_latest(void *groups, const char *value)
+{
+    (void)value;
+    return take_reset(groups, RESET_LATEST);
+}
+
+static bool take_to_current(void *groups, const char *value)
+{
+    (void)value;
+    return take_reset(groups, RESET_CURRENT);
+}
+
+static bool take_to_offset(void *arg, const char *value)
+{
+    struct groups *groups = arg;
+
+    return cli_number(&groups->cli, "--to-offset", value, 0, INT64_MAX, &groups->reset_value) &&
+           take_reset(groups, RESET_OFFSET);
+}
+
+static bool take_shift_by(void *arg, const char *value)
+{
+    struct groups *groups = arg;
+
+    return cli_number(&groups->cli, "--shift-by", value, INT64_MIN / 2, INT64_MAX / 2,
+                      &groups->reset_value) &&
+           take_reset(groups, RESET_SHIFT);
+}
+
+static bool take_to_datetime(void *arg, const char *value)
+{
+    struct groups *groups = arg;
+
+    if (when_parse(value, &groups->reset_value))
+        return take_reset(groups, RESET_TIME);
+    cli_complain(&groups->cli, "--to-datetime %s: expected " WHEN_FORMS, value);
+    return false;
+}
+
+static bool take_by_duration(void *arg, const char *value)
+{
+    struct groups *groups = arg;
     int64_t ms;
 
-    if (strcmp(name, "to-datetime") == 0) {
-        if (when_parse(value, &groups->reset_value))
-            return take_reset(groups, RESET_TIME);
-        cli_complain(&groups->cli, "--to-datetime %s: expected " WHEN_FORMS, value);
-        return false;
-    }
     if (!when_parse_duration(value, &ms)) {
         cli_complain(&groups->cli, "--by-duration %s: expected PT2H, P1DT12H, PT90M ...", value);
         return false;
@@ -83,48 +92,57 @@ static bool take_time(struct groups *groups, const char *name, const char *value
     return take_reset(groups, RESET_TIME);
 }
 
-static bool take_groups_option(void *arg, const char *name, const char *value)
+static bool take_from_file(void *arg, const char *value)
 {
-    static const struct {
-        const char *name;
-        enum reset_kind kind;
-    } plain[] = {{"to-earliest", RESET_EARLIEST}, {"to-latest", RESET_LATEST}, {"to-current", RESET_CURRENT}};
     struct groups *groups = arg;
 
-    for (size_t i = 0; i < sizeof plain / sizeof plain[0]; i++)
-        if (strcmp(name, plain[i].name) == 0)
-            return take_reset(groups, plain[i].kind);
-    if (strcmp(name, "topic") == 0) {
-        if (groups->topic_count == GROUP_TOPICS_MAX) {
-            cli_complain(&groups->cli, "-t can be given %d times", GROUP_TOPICS_MAX);
-            return false;
-        }
-        groups->topics[groups->topic_count++] = value;
-        return true;
-    }
-    if (strcmp(name, "to-datetime") == 0 || strcmp(name, "by-duration") == 0)
-        return take_time(groups, name, value);
-    if (strcmp(name, "to-offset") == 0)
-        return cli_number(&groups->cli, "--to-offset", value, 0, INT64_MAX, &groups->reset_value) &&
-               take_reset(groups, RESET_OFFSET);
-    if (strcmp(name, "shift-by") == 0)
-        return cli_number(&groups->cli, "--shift-by", value, INT64_MIN / 2, INT64_MAX / 2,
-                          &groups->reset_value) &&
-               take_reset(groups, RESET_SHIFT);
-    if (strcmp(name, "from-file") == 0) {
-        groups->reset_file = value;
-        return take_reset(groups, RESET_FILE);
-    }
-    if (strcmp(name, "all-topics") == 0)
-        groups->all_topics = true;
-    else if (strcmp(name, "execute") == 0)
-        groups->execute = true;
-    else if (strcmp(name, "dry-run") == 0)
-        groups->execute = false;
-    else
-        groups->export_csv = true;
+    groups->reset_file = value;
+    return take_reset(groups, RESET_FILE);
+}
+
+static bool take_dry_run(void *arg, const char *value)
+{
+    struct groups *groups = arg;
+
+    (void)value;
+    groups->execute = false;
     return true;
 }
+
+static bool take_group_topic(void *arg, const char *value)
+{
+    struct groups *groups = arg;
+
+    if (groups->topic_count == GROUP_TOPICS_MAX) {
+        cli_complain(&groups->cli, "-t can be given %d times", GROUP_TOPICS_MAX);
+        return false;
+    }
+    groups->topics[groups->topic_count++] = value;
+    return true;
+}
+
+static const struct cli_flag flags[] = {
+    {'t', "topic", "TOPIC[:0,1]", CLI_CALL(take_group_topic), "reset-offsets,delete-offsets",
+     "a topic, or some of its partitions; may be repeated"},
+    {0, "all-topics", NULL, CLI_SWITCH(struct groups, all_topics), "reset-offsets",
+     "every partition with a committed offset"},
+    {0, "to-earliest", NULL, CLI_CALL(take_to_earliest), "reset-offsets", "to the start of the log"},
+    {0, "to-latest", NULL, CLI_CALL(take_to_latest), "reset-offsets", "to the end of the log"},
+    {0, "to-current", NULL, CLI_CALL(take_to_current), "reset-offsets",
+     "to the current position, also where nothing is committed"},
+    {0, "to-offset", "N", CLI_CALL(take_to_offset), "reset-offsets", "to offset N"},
+    {0, "to-datetime", "WHEN", CLI_CALL(take_to_datetime), "reset-offsets",
+     "to the first record at or after 2024-05-01T13:00 (UTC, or followed by +02:00)"},
+    {0, "by-duration", "D", CLI_CALL(take_by_duration), "reset-offsets",
+     "to the first record of the last D, such as PT2H or P1D"},
+    {0, "shift-by", "N", CLI_CALL(take_shift_by), "reset-offsets", "forward by N, or back with -N"},
+    {0, "from-file", "FILE", CLI_CALL(take_from_file), "reset-offsets",
+     "to the offsets in FILE, as --export writes them"},
+    {0, "execute", NULL, CLI_SWITCH(struct groups, execute), "reset-offsets", "commit the new offsets"},
+    {0, "dry-run", NULL, CLI_CALL(take_dry_run), "reset-offsets", "only show the new offsets (default)"},
+    {0, "export", NULL, CLI_SWITCH(struct groups, export_csv), "reset-offsets",
+     "print TOPIC,PARTITION,OFFSET lines for --from-file"},
+};
 
 /* ---- rows ---- */
 
@@ -480,12 +498,8 @@ static const struct cli_verb verbs[] = {{"list", "", groups_list},
                                         {"delete", "GROUP...", delete_groups},
                                         {NULL, NULL, NULL}};
 
-static const struct cli_syntax syntax = {.command = "groups",
-                                         .help = help,
-                                         .options = options,
-                                         .option_count = sizeof options / sizeof options[0],
-                                         .take = take_groups_option,
-                                         .verbs = verbs};
+static const struct cli_syntax syntax = {
+    .command = "groups", .usage = usage, .examples = examples, CLI_FLAGS(flags), .verbs = verbs};
 
 int cli_groups(int argc, char **argv)
 {

@@ -7,22 +7,22 @@
 
 const struct cli_command cli_commands[] = {
     {"produce", "send lines or files as records", cli_produce},
-    {"consume", "print records, of chosen partitions or as a group's member", cli_consume},
+    {"consume", "print records, alone or in a consumer group", cli_consume},
     {"topics", "list, describe, create, delete topics; add partitions", cli_topics},
     {"groups", "list, describe, reset and delete consumer groups", cli_groups},
     {"configs", "describe and change settings of topics and brokers", cli_configs},
-    {"offsets", "show where partitions begin and end, or find offsets by time", cli_offsets},
-    {"records", "delete records from the front of a partition", cli_records},
-    {"perf", "measure producing, consuming, latency", cli_perf},
+    {"offsets", "show start and end offsets, or find offsets by time", cli_offsets},
+    {"records", "delete the oldest records of a partition", cli_records},
+    {"perf", "measure throughput and latency", cli_perf},
     {"dump", "show segment, index, checkpoint and metadata files", cli_dump},
-    {"du", "show the space topics take", cli_du},
-    {"recover", "say what a start would cut or rebuild", cli_recover},
-    {"cluster", "ping a broker, show the brokers and what they serve", cli_cluster},
-    {"users", "add, list and delete users who log in with a password", cli_users},
-    {"acls", "say who may do what, and ask who may", cli_acls},
-    {"quotas", "limit how much clients use up", cli_quotas},
-    {"doctor", "find out why a client cannot work, and what to change", cli_doctor},
-    {"certs", "make certificates for encrypted connections", cli_certs},
+    {"du", "show the disk usage of topics", cli_du},
+    {"recover", "show what recovery would truncate or rebuild", cli_recover},
+    {"cluster", "show brokers, health and API versions", cli_cluster},
+    {"users", "add, list and delete SCRAM users", cli_users},
+    {"acls", "add, list, delete and check ACLs", cli_acls},
+    {"quotas", "set, list and delete client quotas", cli_quotas},
+    {"doctor", "find out why a client cannot connect", cli_doctor},
+    {"certs", "create TLS certificates and the settings for a secured broker", cli_certs},
     {NULL, NULL, NULL},
 };
 
@@ -34,21 +34,14 @@ static void print_help(FILE *out)
           out);
     for (const struct cli_command *command = cli_commands; command->name != NULL; command++)
         fprintf(out, "  %-10s %s\n", command->name, command->summary);
-    fputs(
-        "\nOptions of every command:\n"
-        "  -b, --bootstrap-server HOST:PORT   the broker (default: $PENSTOCK_BROKER, else 127.0.0.1:9092)\n"
-        "  -F, --config FILE                  client settings in a file, as Java's tools and kcat have them\n"
-        "  -X, --set KEY=VALUE                a client setting, Kafka's names (linger.ms, acks, ...)\n"
-        "  -J, --json                         output for programs: an object a line; produce reads it\n"
-        "  -q, --quiet                        no remarks\n"
-        "  -t, --topic TOPIC                  the same as TOPIC alone, where a command takes topics\n"
-        "  -h, --help                         help of the command, with examples\n"
-        "\nExit status: 0 done, 1 something failed, 2 the command line is wrong.\n"
-        "\nExamples:\n"
-        "  penstock topics create orders -p 3\n"
-        "  echo hello | penstock produce -t orders\n"
-        "  penstock consume orders -o beginning -e\n",
-        out);
+    fputs("\nOptions of every command:\n", out);
+    cli_print_common_flags(out);
+    fputs("\nExit status: 0 on success, 1 on failure, 2 for a wrong command line.\n"
+          "\nExamples:\n"
+          "  penstock topics create orders -p 3\n"
+          "  echo hello | penstock produce -t orders\n"
+          "  penstock consume orders -o beginning -e\n",
+          out);
 }
 
 /* kcat's modes, and commands that are almost right. */

@@ -7,33 +7,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const char offsets_help[] = "usage: penstock offsets TOPIC... [-p PARTITION] [--time WHEN]\n"
-                                   "\n"
-                                   "Without --time: log start and end of every partition.\n"
-                                   "\n"
-                                   "  -p, --partition N    only this partition\n"
-                                   "  -T, --time WHEN      earliest, latest, max-timestamp, or the first "
-                                   "record at or after 2024-05-01T13:00\n"
-                                   "                       (UTC, or with +02:00 after it) or milliseconds "
-                                   "since 1970\n"
-                                   "  -b, -F, -X, -J, -q   see penstock --help\n"
-                                   "\n"
-                                   "Examples:\n"
-                                   "  penstock offsets orders\n"
-                                   "  penstock offsets orders --time $(date -d '1 hour ago' +%s000)\n";
+static const char offsets_usage[] = "usage: penstock offsets TOPIC... [-p PARTITION] [--time WHEN]\n"
+                                    "\n"
+                                    "Without --time, shows the start and end offsets of every partition.\n";
 
-static const char records_help[] =
-    "usage: penstock records delete TOPIC -p PARTITION -o OFFSET\n"
-    "\n"
-    "Deletes the records below OFFSET (all: everything up to the high watermark).\n"
-    "\n"
-    "  -p, --partition N    partition\n"
-    "  -o, --offset N       first offset to keep, or all\n"
-    "  -b, -F, -X, -J, -q   see penstock --help\n"
-    "\n"
-    "Examples:\n"
-    "  penstock records delete orders -p 0 -o 1000\n"
-    "  penstock records delete orders -p 0 -o all\n";
+static const char offsets_examples[] = "  penstock offsets orders\n"
+                                       "  penstock offsets orders --time $(date -d '1 hour ago' +%s000)\n";
+
+static const char records_usage[] = "usage: penstock records delete TOPIC -p PARTITION -o OFFSET\n"
+                                    "\n"
+                                    "Deletes the records below OFFSET.\n";
+
+static const char records_examples[] = "  penstock records delete orders -p 0 -o 1000\n"
+                                       "  penstock records delete orders -p 0 -o all\n";
 
 struct offsets {
     struct cli cli;
@@ -42,23 +28,18 @@ struct offsets {
     const char *offset;
 };
 
-static const struct cli_option offsets_options[] = {{'p', "partition", true, NULL},
-                                                    {'T', "time", true, NULL}};
-static const struct cli_option records_options[] = {{'p', "partition", true, NULL},
-                                                    {'o', "offset", true, NULL}};
+static const struct cli_flag offsets_flags[] = {
+    {'p', "partition", "N", CLI_NUMBER(struct offsets, partition, 0, INT32_MAX), NULL, "only this partition"},
+    {'T', "time", "WHEN", CLI_TEXT(struct offsets, time), NULL,
+     "earliest, latest, max-timestamp, or the first record at or after a time: 2024-05-01T13:00 (UTC, or "
+     "followed by +02:00) or milliseconds since 1970"},
+};
 
-static bool take_offsets_option(void *arg, const char *name, const char *value)
-{
-    struct offsets *offsets = arg;
-
-    if (strcmp(name, "partition") == 0)
-        return cli_number(&offsets->cli, "--partition", value, 0, INT32_MAX, &offsets->partition);
-    if (strcmp(name, "time") == 0)
-        offsets->time = value;
-    else
-        offsets->offset = value;
-    return true;
-}
+static const struct cli_flag records_flags[] = {
+    {'p', "partition", "N", CLI_NUMBER(struct offsets, partition, 0, INT32_MAX), NULL, "the partition"},
+    {'o', "offset", "N", CLI_TEXT(struct offsets, offset), NULL,
+     "the first offset to keep; all deletes everything below the high watermark"},
+};
 
 static void print_bounds(const struct offsets *offsets, const struct pst_offset_query *low,
                          const struct pst_offset_query *high)
@@ -214,12 +195,8 @@ static int delete_records(void *arg)
 
 int cli_offsets(int argc, char **argv)
 {
-    static const struct cli_syntax syntax = {.command = "offsets",
-                                             .help = offsets_help,
-                                             .options = offsets_options,
-                                             .option_count =
-                                                 sizeof offsets_options / sizeof offsets_options[0],
-                                             .take = take_offsets_option};
+    static const struct cli_syntax syntax = {
+        .command = "offsets", .usage = offsets_usage, .examples = offsets_examples, CLI_FLAGS(offsets_flags)};
     struct offsets offsets = {.partition = -1};
     int code = cli_read(&offsets.cli, &syntax, argc, argv, &offsets);
 
@@ -233,11 +210,9 @@ int cli_records(int argc, char **argv)
 {
     static const struct cli_verb verbs[] = {{"delete", "TOPIC", delete_records}, {NULL, NULL, NULL}};
     static const struct cli_syntax syntax = {.command = "records",
-                                             .help = records_help,
-                                             .options = records_options,
-                                             .option_count =
-                                                 sizeof records_options / sizeof records_options[0],
-                                             .take = take_offsets_option,
+                                             .usage = records_usage,
+                                             .examples = records_examples,
+                                             CLI_FLAGS(records_flags),
                                              .verbs = verbs};
     struct offsets offsets = {.partition = -1};
     int code = cli_read(&offsets.cli, &syntax, argc, argv, &offsets);

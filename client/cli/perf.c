@@ -10,26 +10,16 @@
 #include <sys/resource.h>
 #include <time.h>
 
-static const char help[] =
+static const char perf_usage[] =
     "usage: penstock perf produce -t TOPIC [OPTION]...\n"
     "       penstock perf consume -t TOPIC [OPTION]...\n"
     "       penstock perf latency -t TOPIC [OPTION]...\n"
     "\n"
-    "produce sends records as fast as it can, or at a rate; consume reads what is there; latency sends at a\n"
-    "rate and reads back, measuring from the time a record was due to be sent to the time it arrived.\n"
-    "\n"
-    "  -t, --topic TOPIC       where to or from\n"
-    "  -n, --count N           records (default 1000000; latency 10000; consume: all there are)\n"
-    "  -s, --size BYTES        of a value (default 100)\n"
-    "  -r, --rate N            records a second (default: no limit; latency 1000)\n"
-    "  -p, --partition N       only this partition (default: any; latency 0)\n"
-    "  -z, --compress CODEC    none, gzip, snappy, lz4, zstd\n"
-    "  -a, --acks N            all (default), 1 or 0\n"
-    "  -b, -F, -X, -J, -q, -h  see penstock --help\n"
-    "\n"
-    "cpu is the processor time this program used, not the broker's.\n"
-    "\n"
-    "Examples:\n"
+    "produce sends records as fast as possible, or at a given rate.  consume reads the existing records.\n"
+    "latency sends at a given rate and measures the time from when a record was due until it was consumed.\n"
+    "The reported CPU time is this program's, not the broker's.\n";
+
+static const char examples[] =
     "  penstock perf produce -t bench -n 5000000 -s 1024 -X linger.ms=5 -X batch.size=131072\n"
     "  penstock perf consume -t bench\n"
     "  penstock perf latency -t bench -r 1000 -n 10000 -X linger.ms=0\n";
@@ -64,16 +54,6 @@ struct perf {
     _Atomic bool ended; /* latency: sending is over */
 };
 
-static const struct cli_option options[] = {
-    {'t', "topic", true, NULL},
-    {'n', "count", true, NULL},
-    {'s', "size", true, "produce,latency"},
-    {'r', "rate", true, "produce,latency"},
-    {'a', "acks", true, "produce,latency"},
-    {'p', "partition", true, NULL},
-    {'z', "compress", true, "produce,latency"},
-};
-
 static volatile sig_atomic_t interrupted;
 
 static void on_perf_interrupt(int signal_number)
@@ -82,38 +62,20 @@ static void on_perf_interrupt(int signal_number)
     interrupted = 1;
 }
 
-static bool set_perf_setting(struct perf *perf, const char *key, const char *value)
-{
-    struct pst_error error;
-
-    if (pst_config_set(perf->cli.config, key, value, &error) == 0)
-        return true;
-    cli_complain(&perf->cli, "%s", error.text);
-    return false;
-}
-
-static bool take_perf_option(void *arg, const char *name, const char *value)
-{
-    struct perf *perf = arg;
-
-    if (strcmp(name, "topic") == 0)
-        perf->topic = value;
-    else if (strcmp(name, "count") == 0)
-        return cli_number(&perf->cli, "--count", value, 1, INT64_MAX, &perf->count);
-    else if (strcmp(name, "size") == 0)
-        return cli_number(&perf->cli, "--size", value, SIZE_MIN, SIZE_MAX_BYTES, &perf->size_bytes);
-    else if (strcmp(name, "rate") == 0)
-        return cli_number(&perf->cli, "--rate", value, 1, 100000000, &perf->rate);
-    else if (strcmp(name, "partition") == 0)
-        return cli_number(&perf->cli, "--partition", value, 0, INT32_MAX, &perf->partition);
-    else if (strcmp(name, "compress") == 0)
-        return set_perf_setting(perf, "compression.type", value);
-    else
-        return (strcmp(value, "all") == 0 || strcmp(value, "-1") == 0 ||
-                set_perf_setting(perf, "enable.idempotence", "false")) &&
-               set_perf_setting(perf, "acks", value);
-    return true;
-}
+static const struct cli_flag flags[] = {
+    {'t', "topic", "TOPIC", CLI_TEXT(struct perf, topic), NULL, "the topic"},
+    {'n', "count", "N", CLI_NUMBER(struct perf, count, 1, INT64_MAX), NULL,
+     "number of records (default: 1000000; latency: 10000; consume: all)"},
+    {'s', "size", "BYTES", CLI_NUMBER(struct perf, size_bytes, SIZE_MIN, SIZE_MAX_BYTES), "produce,latency",
+     "size of each value (default: 100)"},
+    {'r', "rate", "N", CLI_NUMBER(struct perf, rate, 1, 100000000), "produce,latency",
+     "records per second (default: no limit; latency: 1000)"},
+    {'p', "partition", "N", CLI_NUMBER(struct perf, partition, 0, INT32_MAX), NULL,
+     "only this partition (default: any; latency: 0)"},
+    {'z', "compress", "CODEC", CLI_SETTING("compression.type", NULL), "produce,latency",
+     "none, gzip, snappy, lz4 or zstd"},
+    {'a', "acks", "N", CLI_CALL(cli_set_acks), "produce,latency", "all (default), 1 or 0"},
+};
 
 /* CLI_OK, CLI_USAGE or CLI_FAILED. */
 static int prepare_perf(struct perf *perf)
@@ -121,9 +83,9 @@ static int prepare_perf(struct perf *perf)
     if (perf->topic == NULL)
         return cli_usage(&perf->cli, "no topic: give -t TOPIC");
     if (!cli_has_setting(&perf->cli, "auto.offset.reset") &&
-        !set_perf_setting(perf, "auto.offset.reset", "earliest"))
+        !cli_set(&perf->cli, "auto.offset.reset", "earliest"))
         return CLI_FAILED; /* a slow reader goes on at what is still there */
-    if (!set_perf_setting(perf, "enable.partition.eof", "true") || !cli_connect(&perf->cli))
+    if (!cli_set(&perf->cli, "enable.partition.eof", "true") || !cli_connect(&perf->cli))
         return CLI_FAILED;
     signal(SIGINT, on_perf_interrupt);
     signal(SIGTERM, on_perf_interrupt);
@@ -486,12 +448,8 @@ static const struct cli_verb verbs[] = {{"produce", "", perf_produce},
                                         {"latency", "", perf_latency},
                                         {NULL, NULL, NULL}};
 
-static const struct cli_syntax syntax = {.command = "perf",
-                                         .help = help,
-                                         .options = options,
-                                         .option_count = sizeof options / sizeof options[0],
-                                         .take = take_perf_option,
-                                         .verbs = verbs};
+static const struct cli_syntax syntax = {
+    .command = "perf", .usage = perf_usage, .examples = examples, CLI_FLAGS(flags), .verbs = verbs};
 
 int cli_perf(int argc, char **argv)
 {

@@ -15,39 +15,22 @@
 
 #define HEADERS_MAX 64
 
-static const char help[] =
+static const char usage[] =
     "usage: penstock produce -t TOPIC [OPTION]... [FILE]...\n"
     "       penstock produce -J [-t TOPIC] [OPTION]... [FILE]...\n"
     "\n"
-    "Sends every line of standard input as a record; with FILEs, every file as one record (- for the lines "
-    "of\n"
-    "standard input).  Lines may end as on Windows, with CR LF.\n"
+    "Sends each line of standard input as a record, or each FILE as one record (- stands for the lines of\n"
+    "standard input).  Lines may end with CR LF.\n"
     "\n"
-    "  -t, --topic TOPIC        where to\n"
-    "  -p, --partition N        partition (default: by key, or sticky)\n"
-    "  -k, --key KEY            key of every record\n"
-    "  -K, --key-delimiter S    a line is KEY S VALUE; \\t \\n \\r \\0 \\xNN as usual\n"
-    "  -D, --delimiter S        what ends a record, with the same escapes; nothing else is taken off then, "
-    "-D '\\n'\n"
-    "                           keeps a CR before it\n"
-    "  -H, --header NAME=VALUE  header of every record, may be repeated\n"
-    "  -z, --compress CODEC     none, gzip, snappy, lz4, zstd\n"
-    "  -Z, --null               an empty value (and key) is null\n"
-    "  -l, --lines              read FILEs line by line\n"
-    "  -a, --acks N             all (default), 1 or 0\n"
-    "  -J, --json               a line is an object as consume -J prints it: key, payload, headers and ts "
-    "are "
-    "the\n"
-    "                           record's; so are topic and partition, unless -t or -p (any: by key) say "
-    "otherwise\n"
-    "  -b, -F, -X, -q, -h       see penstock --help\n"
+    "With -J each line is a JSON object as consume -J prints it, with the fields key, payload, headers, ts,\n"
+    "topic and partition.  -t and -p override the last two.\n"
     "\n"
-    "Ends when the broker has acknowledged everything; exit status 1 when a record could not be delivered.\n"
-    "After Ctrl-C what was read is still delivered.  With -X transactional.id=NAME everything is one "
-    "transaction:\n"
-    "committed at the end, or not there at all.\n"
-    "\n"
-    "Examples:\n"
+    "The command exits when the broker has acknowledged every record, with status 1 if a record was not\n"
+    "delivered.  After Ctrl-C it still delivers what it has read.  With -X transactional.id=NAME all "
+    "records\n"
+    "form one transaction.\n";
+
+static const char examples[] =
     "  echo hello | penstock produce -t greetings\n"
     "  penstock produce -t users -K : < users.txt         # key:value lines\n"
     "  penstock produce -t photos picture.jpg             # a file is a record\n"
@@ -86,25 +69,9 @@ struct produce {
     _Atomic bool told;
 };
 
-static const struct cli_option options[] = {
-    {'t', "topic", true, NULL},         {'p', "partition", true, NULL}, {'k', "key", true, NULL},
-    {'K', "key-delimiter", true, NULL}, {'D', "delimiter", true, NULL}, {'H', "header", true, NULL},
-    {'z', "compress", true, NULL},      {'Z', "null", false, NULL},     {'l', "lines", false, NULL},
-    {'a', "acks", true, NULL},
-};
-
-static bool set_produce_setting(struct produce *produce, const char *key, const char *value)
+static bool add_header(void *arg, const char *pair)
 {
-    struct pst_error error;
-
-    if (pst_config_set(produce->cli.config, key, value, &error) == 0)
-        return true;
-    cli_complain(&produce->cli, "%s", error.text);
-    return false;
-}
-
-static bool add_header(struct produce *produce, const char *pair)
-{
+    struct produce *produce = arg;
     const char *equals = strchr(pair, '=');
 
     if (equals == NULL || produce->header_count == HEADERS_MAX) {
@@ -127,42 +94,45 @@ static bool set_delimiter(const struct produce *produce, const char *option, con
     return ret->length > 0;
 }
 
-static bool set_partition(struct produce *produce, const char *value)
+static bool set_partition(void *arg, const char *value)
 {
+    struct produce *produce = arg;
     produce->partition_chosen = true;
     produce->partition = PST_PARTITION_ANY;
     return strcmp(value, "any") == 0 ||
            cli_number(&produce->cli, "--partition", value, 0, INT32_MAX, &produce->partition);
 }
 
-static bool take_produce_option(void *arg, const char *name, const char *value)
+static bool take_key_delimiter(void *arg, const char *value)
 {
     struct produce *produce = arg;
 
-    if (strcmp(name, "topic") == 0)
-        produce->topic = value;
-    else if (strcmp(name, "partition") == 0)
-        return set_partition(produce, value);
-    else if (strcmp(name, "key") == 0)
-        produce->key = value;
-    else if (strcmp(name, "key-delimiter") == 0)
-        return set_delimiter(produce, "-K", value, &produce->key_delimiter);
-    else if (strcmp(name, "delimiter") == 0)
-        return set_delimiter(produce, "-D", value, &produce->delimiter);
-    else if (strcmp(name, "header") == 0)
-        return add_header(produce, value);
-    else if (strcmp(name, "compress") == 0)
-        return set_produce_setting(produce, "compression.type", value);
-    else if (strcmp(name, "acks") == 0)
-        return (strcmp(value, "all") == 0 || strcmp(value, "-1") == 0 ||
-                set_produce_setting(produce, "enable.idempotence", "false")) &&
-               set_produce_setting(produce, "acks", value);
-    else if (strcmp(name, "null") == 0)
-        produce->null_empty = true;
-    else
-        produce->lines = true;
-    return true;
+    return set_delimiter(produce, "-K", value, &produce->key_delimiter);
 }
+
+static bool take_record_delimiter(void *arg, const char *value)
+{
+    struct produce *produce = arg;
+
+    return set_delimiter(produce, "-D", value, &produce->delimiter);
+}
+
+static const struct cli_flag flags[] = {
+    {'t', "topic", "TOPIC", CLI_TEXT(struct produce, topic), NULL, "the topic to send to"},
+    {'p', "partition", "N", CLI_CALL(set_partition), NULL,
+     "the partition, or any (default): chosen by key, sticky without a key"},
+    {'k', "key", "KEY", CLI_TEXT(struct produce, key), NULL, "the key of every record"},
+    {'K', "key-delimiter", "S", CLI_CALL(take_key_delimiter), NULL,
+     "split each line at S into key and value; S may use the escapes \\t \\n \\r \\0 \\xNN"},
+    {'D', "delimiter", "S", CLI_CALL(take_record_delimiter), NULL,
+     "records end with S, and nothing else is removed: -D '\\n' keeps a CR"},
+    {'H', "header", "NAME=VALUE", CLI_CALL(add_header), NULL, "a header for every record; may be repeated"},
+    {'z', "compress", "CODEC", CLI_SETTING("compression.type", NULL), NULL,
+     "none, gzip, snappy, lz4 or zstd"},
+    {'Z', "null", NULL, CLI_SWITCH(struct produce, null_empty), NULL, "send an empty key or value as null"},
+    {'l', "lines", NULL, CLI_SWITCH(struct produce, lines), NULL, "send each line of the FILEs as a record"},
+    {'a', "acks", "N", CLI_CALL(cli_set_acks), NULL, "all (default), 1 or 0"},
+};
 
 /* Thread: the client's. */
 static void produce_delivered(const struct pst_delivery *delivery, void *arg)
@@ -424,11 +394,8 @@ static int run_produce(struct produce *produce)
     return sent && produce->failed == 0 ? CLI_OK : CLI_FAILED;
 }
 
-static const struct cli_syntax syntax = {.command = "produce",
-                                         .help = help,
-                                         .options = options,
-                                         .option_count = sizeof options / sizeof options[0],
-                                         .take = take_produce_option};
+static const struct cli_syntax syntax = {
+    .command = "produce", .usage = usage, .examples = examples, CLI_FLAGS(flags)};
 
 int cli_produce(int argc, char **argv)
 {

@@ -8,25 +8,20 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const char help[] =
+static const char usage[] =
     "usage: penstock quotas set (-u USER | -c CLIENT | -i ADDRESS) KEY=VALUE...\n"
     "       penstock quotas list [-u USER] [-c CLIENT] [-i ADDRESS]\n"
     "       penstock quotas delete (-u USER | -c CLIENT | -i ADDRESS) [KEY]...   (no KEY: all)\n"
     "\n"
-    "Who is over a quota gets answers later, not errors.  Of several that fit, the most exact counts.\n"
+    "Clients over a quota are throttled, not rejected.  The most specific quota applies.\n"
     "\n"
-    "  producer_byte_rate         bytes a second a client may produce\n"
-    "  consumer_byte_rate         bytes a second it may consume\n"
-    "  request_percentage         of a thread's time its requests may take\n"
-    "  controller_mutation_rate   partitions it may create or delete in a second\n"
-    "  connection_creation_rate   connections an address may open in a second\n"
-    "\n"
-    "  -u, --user USER          of this user; '*': of each user without one of his own\n"
-    "  -c, --client-id CLIENT   of this client.id, alone or with -u; '*' likewise\n"
-    "  -i, --ip ADDRESS         of this address; '*' likewise\n"
-    "  -b, -F, -X, -J, -q, -h   see penstock --help\n"
-    "\n"
-    "Examples:\n"
+    "  producer_byte_rate         bytes per second that a client may produce\n"
+    "  consumer_byte_rate         bytes per second that a client may consume\n"
+    "  request_percentage         percentage of one thread's time that a client's requests may use\n"
+    "  controller_mutation_rate   partitions per second that a client may create or delete\n"
+    "  connection_creation_rate   connections per second that an address may open\n";
+
+static const char examples[] =
     "  penstock quotas set -u alice producer_byte_rate=1048576 consumer_byte_rate=2097152\n"
     "  penstock quotas set -u '*' request_percentage=50\n"
     "  penstock quotas list\n"
@@ -39,23 +34,43 @@ struct quotas {
     struct pst_quota_entity entity;
 };
 
-static const struct cli_option options[] = {
-    {'u', "user", true, NULL}, {'c', "client-id", true, NULL}, {'i', "ip", true, NULL}};
-
-static bool take_quotas_option(void *arg, const char *name, const char *value)
+static bool take_entity(const struct quotas *quotas, const char *flag, const char *value, const char **ret)
 {
-    struct quotas *quotas = arg;
-    const char **to = strcmp(name, "user") == 0 ? &quotas->entity.user
-                      : strcmp(name, "ip") == 0 ? &quotas->entity.ip
-                                                : &quotas->entity.client_id;
-
     if (value[0] == '\0') {
-        cli_complain(&quotas->cli, "--%s is empty; '*' means each without a quota of its own", name);
+        cli_complain(&quotas->cli, "--%s is empty; '*' means each without a quota of its own", flag);
         return false;
     }
-    *to = strcmp(value, "*") == 0 ? PST_QUOTA_DEFAULT : value;
+    *ret = strcmp(value, "*") == 0 ? PST_QUOTA_DEFAULT : value;
     return true;
 }
+
+static bool take_quota_user(void *arg, const char *value)
+{
+    struct quotas *quotas = arg;
+
+    return take_entity(quotas, "user", value, &quotas->entity.user);
+}
+
+static bool take_quota_client(void *arg, const char *value)
+{
+    struct quotas *quotas = arg;
+
+    return take_entity(quotas, "client-id", value, &quotas->entity.client_id);
+}
+
+static bool take_quota_ip(void *arg, const char *value)
+{
+    struct quotas *quotas = arg;
+
+    return take_entity(quotas, "ip", value, &quotas->entity.ip);
+}
+
+static const struct cli_flag flags[] = {
+    {'u', "user", "USER", CLI_CALL(take_quota_user), NULL, "the user; '*' is the default for all users"},
+    {'c', "client-id", "CLIENT", CLI_CALL(take_quota_client), NULL,
+     "the client.id, alone or with -u; '*' is the default for all"},
+    {'i', "ip", "ADDRESS", CLI_CALL(take_quota_ip), NULL, "the IP address; '*' is the default for all"},
+};
 
 /* ---- printing ---- */
 
@@ -248,10 +263,9 @@ static const struct cli_verb verbs[] = {{"set", "KEY=VALUE...", set_quotas},
                                         {NULL, NULL, NULL}};
 
 static const struct cli_syntax syntax = {.command = "quotas",
-                                         .help = help,
-                                         .options = options,
-                                         .option_count = sizeof options / sizeof options[0],
-                                         .take = take_quotas_option,
+                                         .usage = usage,
+                                         .examples = examples,
+                                         CLI_FLAGS(flags),
                                          .without = "t",
                                          .verbs = verbs};
 

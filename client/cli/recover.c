@@ -24,26 +24,19 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static const char help[] = "usage: penstock recover --dry-run [OPTION]... DIRECTORY...\n"
-                           "\n"
-                           "Says what a start of penstockd would do to a data directory: torn tails it would "
-                           "cut, indexes and snapshots\n"
-                           "it would rebuild, partitions it would refuse.  Changes nothing.  The daemon must "
-                           "be stopped; a start recovers\n"
-                           "by itself.\n"
-                           "\n"
-                           "  -n, --dry-run    needed: there is no other form\n"
-                           "  -J, --json       a JSON object a partition\n"
-                           "  -q, --quiet      only partitions something would be done to\n"
-                           "  -h, --help       this\n"
-                           "\n"
-                           "Exit status 1 when records would be cut or a partition not served.\n"
-                           "\n"
-                           "Examples:\n"
-                           "  penstock recover --dry-run /var/lib/penstock\n"
-                           "  penstock recover -n -q /var/lib/penstock && systemctl start penstock\n";
+static const char usage[] =
+    "usage: penstock recover --dry-run [OPTION]... DIRECTORY...\n"
+    "\n"
+    "Shows what starting penstockd would do to a data directory: incomplete batches that it would truncate,\n"
+    "indexes and snapshots that it would rebuild, and partitions that it would not serve.  The broker must "
+    "be\n"
+    "stopped.  The command changes nothing, because the broker recovers by itself when it starts.\n"
+    "\n"
+    "With -q it shows only the partitions that would change.  It exits with 1 if records would be truncated\n"
+    "or a partition would not be served.\n";
 
-static const struct cli_option options[] = {{'n', "dry-run", false, NULL}};
+static const char examples[] = "  penstock recover --dry-run /var/lib/penstock\n"
+                               "  penstock recover -n -q /var/lib/penstock && systemctl start penstock\n";
 
 #define NOTES_MAX 1000u /* of one partition; more are counted */
 
@@ -77,15 +70,9 @@ struct recover {
     struct cli_progress progress;
 };
 
-static bool take_recover_option(void *arg, const char *name, const char *value)
-{
-    struct recover *recover = arg;
-
-    (void)name;
-    (void)value;
-    recover->dry_run = true;
-    return true;
-}
+static const struct cli_flag recover_flags[] = {
+    {'n', "dry-run", NULL, CLI_SWITCH(struct recover, dry_run), NULL, "required"},
+};
 
 /* ---- the picture ---- */
 
@@ -612,12 +599,8 @@ static int run_recover(struct recover *recover)
     return looked && recover->refused == 0 && recover->cut_bytes == 0 ? CLI_OK : CLI_FAILED;
 }
 
-static const struct cli_syntax syntax = {.command = "recover",
-                                         .help = help,
-                                         .options = options,
-                                         .option_count = sizeof options / sizeof options[0],
-                                         .take = take_recover_option,
-                                         .without = "bFXt"};
+static const struct cli_syntax syntax = {
+    .command = "recover", .usage = usage, .examples = examples, CLI_FLAGS(recover_flags), .without = "bFXt"};
 
 int cli_recover(int argc, char **argv)
 {

@@ -8,23 +8,14 @@
 
 #define SETTINGS_MAX 64
 
-static const char help[] =
+static const char usage[] =
     "usage: penstock topics list [-J]\n"
     "       penstock topics describe [TOPIC]...\n"
-    "       penstock topics create TOPIC... [-p PARTITIONS] [-r REPLICAS] [-c KEY=VALUE]... "
-    "[--validate-only]\n"
+    "       penstock topics create TOPIC... [-p PARTITIONS] [-r REPLICAS] [-c KEY=VALUE]...\n"
     "       penstock topics delete TOPIC...\n"
-    "       penstock topics partitions TOPIC COUNT\n"
-    "\n"
-    "  -p, --partitions N           partitions of a new topic (default: the broker's)\n"
-    "  -r, --replication-factor N   replicas of a new topic (default: the broker's)\n"
-    "  -c, --config KEY=VALUE       topic configuration, may be repeated\n"
-    "      --if-not-exists          create: an existing topic is no failure\n"
-    "      --if-exists              delete: a missing topic is no failure\n"
-    "      --validate-only          check, change nothing\n"
-    "  -b, -F, -X, -J, -q, -h       see penstock --help\n"
-    "\n"
-    "Examples:\n"
+    "       penstock topics partitions TOPIC COUNT\n";
+
+static const char examples[] =
     "  penstock topics create orders -p 3 -c retention.ms=86400000\n"
     "  penstock topics create ledger -c flush.messages=1     # acknowledged when on disk\n"
     "  penstock topics describe orders\n"
@@ -41,14 +32,9 @@ struct topics {
     bool validate_only;
 };
 
-static const struct cli_option options[] = {
-    {'p', "partitions", true, "create"}, {'r', "replication-factor", true, "create"},
-    {'c', "config", true, "create"},     {0, "if-not-exists", false, "create"},
-    {0, "if-exists", false, "delete"},   {0, "validate-only", false, "create,partitions"},
-};
-
-static bool add_setting(struct topics *topics, const char *pair)
+static bool add_setting(void *arg, const char *pair)
 {
+    struct topics *topics = arg;
     char *copy = strdup(pair);
     char *equals = copy == NULL ? NULL : strchr(copy, '=');
 
@@ -63,24 +49,19 @@ static bool add_setting(struct topics *topics, const char *pair)
     return true;
 }
 
-static bool take_topics_option(void *arg, const char *name, const char *value)
-{
-    struct topics *topics = arg;
-
-    if (strcmp(name, "partitions") == 0)
-        return cli_number(&topics->cli, "--partitions", value, 1, 100000, &topics->partitions);
-    if (strcmp(name, "replication-factor") == 0)
-        return cli_number(&topics->cli, "--replication-factor", value, 1, INT16_MAX, &topics->replicas);
-    if (strcmp(name, "config") == 0)
-        return add_setting(topics, value);
-    if (strcmp(name, "if-not-exists") == 0)
-        topics->if_not_exists = true;
-    else if (strcmp(name, "if-exists") == 0)
-        topics->if_exists = true;
-    else
-        topics->validate_only = true;
-    return true;
-}
+static const struct cli_flag flags[] = {
+    {'p', "partitions", "N", CLI_NUMBER(struct topics, partitions, 1, 100000), "create",
+     "number of partitions (default: the broker's)"},
+    {'r', "replication-factor", "N", CLI_NUMBER(struct topics, replicas, 1, INT16_MAX), "create",
+     "number of replicas (default: the broker's)"},
+    {'c', "config", "KEY=VALUE", CLI_CALL(add_setting), "create", "a topic setting; may be repeated"},
+    {0, "if-not-exists", NULL, CLI_SWITCH(struct topics, if_not_exists), "create",
+     "succeed if the topic already exists"},
+    {0, "if-exists", NULL, CLI_SWITCH(struct topics, if_exists), "delete",
+     "succeed if the topic does not exist"},
+    {0, "validate-only", NULL, CLI_SWITCH(struct topics, validate_only), "create,partitions",
+     "check the request and change nothing"},
+};
 
 static int topics_list(void *arg)
 {
@@ -275,12 +256,8 @@ static const struct cli_verb verbs[] = {{"list", "", topics_list},
                                         {"partitions", "TOPIC COUNT", partitions},
                                         {NULL, NULL, NULL}};
 
-static const struct cli_syntax syntax = {.command = "topics",
-                                         .help = help,
-                                         .options = options,
-                                         .option_count = sizeof options / sizeof options[0],
-                                         .take = take_topics_option,
-                                         .verbs = verbs};
+static const struct cli_syntax syntax = {
+    .command = "topics", .usage = usage, .examples = examples, CLI_FLAGS(flags), .verbs = verbs};
 
 int cli_topics(int argc, char **argv)
 {

@@ -9,26 +9,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const char help[] =
-    "usage: penstock users add USER      (again: another password)\n"
+static const char usage[] =
+    "usage: penstock users add USER      (also changes the password of an existing user)\n"
     "       penstock users list [USER]...\n"
     "       penstock users delete USER...\n"
     "\n"
-    "Users log in by SCRAM: the password crosses no network, and brokers do not keep it.  It is asked for\n"
-    "at a terminal; programs give it on standard input, in PENSTOCK_PASSWORD or in a file.\n"
-    "\n"
-    "      --password-file FILE   add: its first line is the password\n"
-    "  -m, --mechanism NAME       only for SCRAM-SHA-256 or SCRAM-SHA-512 (default: both)\n"
-    "  -i, --iterations N         add: times the password is hashed, 4096 (default) to 16384\n"
-    "  -d, --data DIRECTORY       in a data directory that no daemon uses, or that is new: for the first\n"
-    "                             user, or one who is locked out\n"
-    "      --node ID              with --data: the node.id of a new directory's broker (default: 1)\n"
-    "  -b, -F, -X, -J, -q, -h     see penstock --help; with -q list prints names alone\n"
-    "\n"
-    "Examples:\n"
-    "  echo 'correct horse' | penstock users add alice\n"
-    "  penstock users list\n"
-    "  penstock users delete alice\n";
+    "Users authenticate with SCRAM, so the password is never sent or stored.  add prompts for the password "
+    "at\n"
+    "a terminal.  Scripts pass it on standard input, in PENSTOCK_PASSWORD or in a file.\n"
+    "With -q, list prints only the names.\n";
+
+static const char examples[] = "  echo 'correct horse' | penstock users add alice\n"
+                               "  penstock users list\n"
+                               "  penstock users delete alice\n";
 
 struct users {
     struct cli cli;
@@ -39,17 +32,12 @@ struct users {
     int64_t node;
 };
 
-static const struct cli_option options[] = {{0, "password-file", true, "add"},
-                                            {'m', "mechanism", true, "add,delete"},
-                                            {'i', "iterations", true, "add"},
-                                            {'d', "data", true, "add,delete"},
-                                            {0, "node", true, "add,delete"}};
-
 static const int mechanisms[] = {PST_SCRAM_SHA_256, PST_SCRAM_SHA_512};
 #define MECHANISM_COUNT (sizeof mechanisms / sizeof mechanisms[0])
 
-static bool take_mechanism(struct users *users, const char *name)
+static bool take_mechanism(void *arg, const char *name)
 {
+    struct users *users = arg;
     enum scram_mechanism mechanism;
 
     if (!scram_mechanism_find(str_of(name), &mechanism)) {
@@ -60,23 +48,19 @@ static bool take_mechanism(struct users *users, const char *name)
     return true;
 }
 
-static bool take_users_option(void *arg, const char *name, const char *value)
-{
-    struct users *users = arg;
-
-    if (strcmp(name, "mechanism") == 0)
-        return take_mechanism(users, value);
-    if (strcmp(name, "iterations") == 0)
-        return cli_number(&users->cli, "--iterations", value, SCRAM_ITERATIONS_MIN, SCRAM_ITERATIONS_MAX,
-                          &users->iterations);
-    if (strcmp(name, "node") == 0)
-        return cli_number(&users->cli, "--node", value, 0, INT32_MAX, &users->node);
-    if (strcmp(name, "data") == 0)
-        users->data = value;
-    else
-        users->password_file = value;
-    return true;
-}
+static const struct cli_flag flags[] = {
+    {0, "password-file", "FILE", CLI_TEXT(struct users, password_file), "add",
+     "read the password from the first line of FILE"},
+    {'m', "mechanism", "NAME", CLI_CALL(take_mechanism), "add,delete",
+     "only SCRAM-SHA-256 or SCRAM-SHA-512 (default: both)"},
+    {'i', "iterations", "N", CLI_NUMBER(struct users, iterations, SCRAM_ITERATIONS_MIN, SCRAM_ITERATIONS_MAX),
+     "add", "hash iterations, 4096 (default) to 16384"},
+    {'d', "data", "DIRECTORY", CLI_TEXT(struct users, data), "add,delete",
+     "work on a new data directory or that of a stopped broker, to create the first user or to recover "
+     "access"},
+    {0, "node", "ID", CLI_NUMBER(struct users, node, 0, INT32_MAX), "add,delete",
+     "the node.id for a new --data directory (default: 1)"},
+};
 
 /* Names that could never log in are refused before they are stored. */
 static bool is_user_name(const struct cli *cli, const char *name)
@@ -293,10 +277,9 @@ static const struct cli_verb verbs[] = {{"add", "USER", add_user},
                                         {NULL, NULL, NULL}};
 
 static const struct cli_syntax syntax = {.command = "users",
-                                         .help = help,
-                                         .options = options,
-                                         .option_count = sizeof options / sizeof options[0],
-                                         .take = take_users_option,
+                                         .usage = usage,
+                                         .examples = examples,
+                                         CLI_FLAGS(flags),
                                          .without = "t",
                                          .verbs = verbs};
 
