@@ -9,10 +9,13 @@ static void begin_value(struct buf *to, const char *name)
 {
     char last = to->length == 0 ? '\n' : (char)to->at[to->length - 1];
 
-    if (last != '\n' && last != '{' && last != '[')
+    if (last != '\n' && last != '{' && last != '[' && last != ':')
         buf_put_u8(to, ',');
-    if (name != NULL)
-        buf_printf(to, "\"%s\":", name);
+    if (name == NULL)
+        return;
+    buf_put_u8(to, '"');
+    buf_append_text(to, name);
+    buf_append(to, "\":", 2);
 }
 
 void json_open(struct buf *to, const char *name, char bracket)
@@ -21,11 +24,16 @@ void json_open(struct buf *to, const char *name, char bracket)
     buf_put_u8(to, (uint8_t)bracket);
 }
 
-void json_open_named(struct buf *to, struct str name, char bracket)
+void json_put_name(struct buf *to, struct str name)
 {
     begin_value(to, NULL);
     json_append_text(to, name);
     buf_put_u8(to, ':');
+}
+
+void json_open_named(struct buf *to, struct str name, char bracket)
+{
+    json_put_name(to, name);
     buf_put_u8(to, (uint8_t)bracket);
 }
 

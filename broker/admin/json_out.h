@@ -14,6 +14,9 @@
 void json_open(struct buf *to, const char *name, char bracket);
 void json_close(struct buf *to, char bracket);
 
+/* Writes only a member's name, which may be any text.  The caller then writes a value with the name NULL, or
+ * appends finished JSON. */
+void json_put_name(struct buf *to, struct str name);
 /* For a member whose name may be any text. */
 void json_open_named(struct buf *to, struct str name, char bracket);
 

@@ -1,4 +1,5 @@
 #include "client/cli/acls.h"
+#include "client/cli/json_line.h"
 
 #include "broker/net/peer.h"
 #include "common/str.h"
@@ -280,25 +281,15 @@ void acl_words_print(const struct pst_acl *acl, FILE *out)
         fprintf(out, " --host %s", acl->host);
 }
 
-static void print_member(const char *name, const char *text, FILE *out)
+void acl_put_json(struct buf *json, const struct pst_acl *acl)
 {
-    fprintf(out, ",\"%s\":", name);
-    cli_json_text(out, text, text == NULL ? 0 : strlen(text));
-}
-
-void acl_json_print(const struct pst_acl *acl, const char *outcome, FILE *out)
-{
-    fputs("{\"principal\":", out);
-    cli_json_text(out, acl->principal, strlen(acl->principal));
-    print_member("permission", pst_acl_permission_name(acl->permission), out);
-    print_member("operation", pst_acl_operation_name(acl->operation), out);
-    print_member("resource", pst_acl_resource_name(acl->resource), out);
-    print_member("name", acl->name, out);
-    print_member("pattern", pst_acl_pattern_name(acl->pattern), out);
-    print_member("host", acl->host, out);
-    if (outcome != NULL)
-        print_member("outcome", outcome, out);
-    fputc('}', out);
+    json_put_text(json, "principal", str_of(acl->principal));
+    json_put_text(json, "permission", str_of(pst_acl_permission_name(acl->permission)));
+    json_put_text(json, "operation", str_of(pst_acl_operation_name(acl->operation)));
+    json_put_text(json, "resource", str_of(pst_acl_resource_name(acl->resource)));
+    json_put_text(json, "name", str_of(acl->name));
+    json_put_text(json, "pattern", str_of(pst_acl_pattern_name(acl->pattern)));
+    json_put_text(json, "host", str_of(acl->host));
 }
 
 void acls_complain(const struct acls *acls, const char *what, const struct pst_error *error)

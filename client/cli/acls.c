@@ -1,5 +1,6 @@
 /* penstock acls: who may do what. */
 #include "client/cli/acls.h"
+#include "client/cli/json_line.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -42,13 +43,18 @@ static void tell_acl(const struct acls *acls, const char *outcome, const struct 
     if (outcome != NULL && acls->cli.quiet)
         return;
     if (acls->cli.json) {
-        acl_json_print(acl, outcome, stdout);
+        struct buf *json = json_line_begin();
+
+        acl_put_json(json, acl);
+        if (outcome != NULL)
+            json_put_text(json, "outcome", str_of(outcome));
+        json_line_end(stdout);
     } else {
         if (outcome != NULL)
             printf("%s: ", outcome);
         acl_words_print(acl, stdout);
+        putchar('\n');
     }
-    putchar('\n');
 }
 
 /* ---- every combination of what the words say ---- */

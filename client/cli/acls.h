@@ -5,6 +5,7 @@
 #define PENSTOCK_CLIENT_CLI_ACLS_H
 
 #include "client/cli/cli.h"
+#include "common/buf.h"
 
 struct acls {
     struct cli cli;
@@ -33,8 +34,8 @@ void acl_words_free(struct acl_words *words);
 /* The same words for an entry, such that they can be typed again. */
 void acl_words_print(const struct pst_acl *acl, FILE *out);
 
-/* An object of it; outcome NULL: none. */
-void acl_json_print(const struct pst_acl *acl, const char *outcome, FILE *out);
+/* Writes its fields into an open JSON object. */
+void acl_put_json(struct buf *json, const struct pst_acl *acl);
 /* As cli_complain_error; says what to do where permissions are off. */
 void acls_complain(const struct acls *acls, const char *what, const struct pst_error *error);
 

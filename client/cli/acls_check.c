@@ -1,5 +1,6 @@
 /* penstock acls check: asks the broker for its entries, and the broker's own code what they come to. */
 #include "client/cli/acls.h"
+#include "client/cli/json_line.h"
 
 #include "broker/security/acl_rules.h"
 #include "protocol/error_codes.h"
@@ -45,14 +46,18 @@ static void tell_judgement(const struct acls *acls, const char *name, const stru
     const char *answer = judgement->verdict.allowed ? "allowed" : "denied";
 
     if (acls->cli.json) {
-        fputs("{\"name\":", stdout);
-        cli_json_text(stdout, name, strlen(name));
-        printf(",\"allowed\":%s,\"entry\":", judgement->verdict.allowed ? "true" : "false");
-        if (judgement->entry == NULL)
-            fputs("null", stdout);
-        else
-            acl_json_print(judgement->entry, NULL, stdout);
-        puts("}");
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, "name", str_of(name));
+        json_put_bool(json, "allowed", judgement->verdict.allowed);
+        if (judgement->entry == NULL) {
+            json_put_null(json, "entry");
+        } else {
+            json_open(json, "entry", '{');
+            acl_put_json(json, judgement->entry);
+            json_close(json, '}');
+        }
+        json_line_end(stdout);
         return;
     }
     if (acls->cli.argc > 5)

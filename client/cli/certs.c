@@ -1,5 +1,6 @@
 /* penstock certs: an authority of one's own, and what brokers and clients need to talk encrypted. */
 #include "client/cli/cli.h"
+#include "client/cli/json_line.h"
 
 #include "client/cli/issuer.h"
 #include "client/cli/offline_user.h"
@@ -289,9 +290,12 @@ static void tell_made(const struct certs *certs, const char *name, const struct 
     if (certs->cli.quiet)
         return;
     if (certs->cli.json) {
-        fputs("{\"file\":", stdout);
-        cli_json_text(stdout, path, strlen(path));
-        printf(",\"goodUntil\":\"%s\",\"outcome\":\"created\"}\n", date);
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, "file", str_of(path));
+        json_put_text(json, "goodUntil", str_of(date));
+        json_put_text(json, "outcome", str_of("created"));
+        json_line_end(stdout);
         return;
     }
     printf("created %s, good until %s%s%s\n", path, date, hosts == NULL ? "" : ", for ",

@@ -1,6 +1,6 @@
 #include "client/cli/cli.h"
+#include "client/cli/json_line.h"
 
-#include "common/base64.h"
 #include "common/json.h"
 #include "common/str.h"
 #include "protocol/error_codes.h"
@@ -119,13 +119,15 @@ void cli_tell_done(const struct cli *cli, const char *done, const char *kind, co
 {
     if (cli->quiet)
         return;
-    if (!cli->json) {
+    if (cli->json) {
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, kind, str_of(name));
+        json_put_text(json, "outcome", str_of(done));
+        json_line_end(stdout);
+    } else {
         printf("%s %s\n", done, name);
-        return;
     }
-    printf("{\"%s\":", kind);
-    cli_json_text(stdout, name, strlen(name));
-    printf(",\"outcome\":\"%s\"}\n", done);
 }
 
 void cli_end(struct cli *cli)
@@ -156,33 +158,6 @@ bool cli_json_text(FILE *out, const void *text, size_t length)
     }
     fputc('"', out);
     return is_text;
-}
-
-bool cli_json_base64(FILE *out, const void *bytes, size_t length)
-{
-    const uint8_t *at = bytes;
-    char group[4];
-
-    if (bytes == NULL) {
-        fputs("null", out);
-        return true;
-    }
-    fputc('"', out);
-    for (size_t i = 0; i < length; i += 3) {
-        base64_encode(at + i, length - i, group);
-        fwrite(group, 1, sizeof group, out);
-    }
-    fputc('"', out);
-    return true;
-}
-
-void cli_json_part(FILE *out, const char *name, const void *bytes, size_t length)
-{
-    fprintf(out, ",\"%s\":", name);
-    if (cli_json_text(out, bytes, length))
-        return;
-    fprintf(out, ",\"%s_base64\":", name);
-    cli_json_base64(out, bytes, length);
 }
 
 int64_t cli_now_us(void)

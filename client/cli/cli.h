@@ -126,10 +126,6 @@ void cli_tell_done(const struct cli *cli, const char *done, const char *kind, co
 /* A JSON string with quotes, escaped; NULL is null.  False: bytes that are not UTF-8 were replaced by \ufffd.
  */
 bool cli_json_text(FILE *out, const void *text, size_t length);
-/* The same as base64, which holds every byte.  True. */
-bool cli_json_base64(FILE *out, const void *bytes, size_t length);
-/* `,"name":"text"` and, where that has lost something, `,"name_base64":"..."` after it. */
-void cli_json_part(FILE *out, const char *name, const void *bytes, size_t length);
 
 /* Progress of long work, on a terminal and without -q only. */
 struct cli_progress {

@@ -1,6 +1,7 @@
 /* penstock cluster: ping, describe, status, api-versions, promote. */
 #include "client/cli/cli.h"
 #include "client/cli/cluster_status.h"
+#include "client/cli/json_line.h"
 #include "client/cli/promote.h"
 
 #include <string.h>
@@ -34,9 +35,15 @@ static int ping(void *arg)
         cli_complain_error(cli, "ping", &error);
         return CLI_FAILED;
     }
-    if (!cli->quiet)
-        printf(cli->json ? "{\"address\":\"%s\",\"round_trip_ms\":%.3f}\n" : "%s answered after %.3f ms\n",
-               versions->address, (double)versions->round_trip_us / 1000);
+    if (!cli->quiet && cli->json) {
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, "address", str_of(versions->address));
+        json_put_fixed(json, "round_trip_ms", (double)versions->round_trip_us / 1000, 3);
+        json_line_end(stdout);
+    } else if (!cli->quiet) {
+        printf("%s answered after %.3f ms\n", versions->address, (double)versions->round_trip_us / 1000);
+    }
     pst_result_free(versions);
     return CLI_OK;
 }
@@ -55,9 +62,19 @@ static int api_versions(void *arg)
     }
     for (size_t i = 0; i < versions->count; i++) {
         const struct pst_api_range *api = &versions->apis[i];
+        const char *name = api->name != NULL ? api->name : "?";
 
-        printf(cli->json ? "{\"key\":%d,\"name\":\"%s\",\"min\":%d,\"max\":%d}\n" : "%3d  %-32s %d-%d\n",
-               api->key, api->name != NULL ? api->name : "?", api->version_min, api->version_max);
+        if (cli->json) {
+            struct buf *json = json_line_begin();
+
+            json_put_number(json, "key", api->key);
+            json_put_text(json, "name", str_of(name));
+            json_put_number(json, "min", api->version_min);
+            json_put_number(json, "max", api->version_max);
+            json_line_end(stdout);
+        } else {
+            printf("%3d  %-32s %d-%d\n", api->key, name, api->version_min, api->version_max);
+        }
     }
     pst_result_free(versions);
     return CLI_OK;
@@ -81,8 +98,16 @@ static int cluster_describe(void *arg)
     for (size_t i = 0; i < cluster->broker_count; i++) {
         const struct pst_broker_info *broker = &cluster->brokers[i];
 
-        printf(cli->json ? "{\"broker\":%d,\"host\":\"%s\",\"port\":%d}\n" : "broker %d  %s:%d\n", broker->id,
-               broker->host, broker->port);
+        if (cli->json) {
+            struct buf *json = json_line_begin();
+
+            json_put_number(json, "broker", broker->id);
+            json_put_text(json, "host", str_of(broker->host));
+            json_put_number(json, "port", broker->port);
+            json_line_end(stdout);
+        } else {
+            printf("broker %d  %s:%d\n", broker->id, broker->host, broker->port);
+        }
     }
     pst_result_free(cluster);
     return CLI_OK;

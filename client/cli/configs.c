@@ -1,5 +1,6 @@
 /* penstock configs: describe and alter the settings of topics and brokers. */
 #include "client/cli/cli.h"
+#include "client/cli/json_line.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -41,16 +42,14 @@ static const struct cli_flag flags[] = {
 static void print_value(const struct configs *configs, const struct pst_config_value *value)
 {
     if (configs->cli.json) {
-        fputs("{\"name\":", stdout);
-        cli_json_text(stdout, value->name, strlen(value->name));
-        fputs(",\"value\":", stdout);
-        if (value->value == NULL)
-            fputs("null", stdout);
-        else
-            cli_json_text(stdout, value->value, strlen(value->value));
-        printf(",\"source\":\"%s\",\"read_only\":%s,\"sensitive\":%s}\n",
-               pst_config_source_name(value->source), value->read_only ? "true" : "false",
-               value->sensitive ? "true" : "false");
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, "name", str_of(value->name));
+        json_put_text(json, "value", str_of(value->value));
+        json_put_text(json, "source", str_of(pst_config_source_name(value->source)));
+        json_put_bool(json, "read_only", value->read_only);
+        json_put_bool(json, "sensitive", value->sensitive);
+        json_line_end(stdout);
         return;
     }
     printf("%s=%s  (%s%s)\n", value->name, value->value != NULL ? value->value : "",

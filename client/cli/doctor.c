@@ -1,5 +1,6 @@
 /* penstock doctor: the way of a client to its broker, step by step, and what stands in it. */
 #include "client/cli/cli.h"
+#include "client/cli/json_line.h"
 
 #include "client/cli/port.h"
 #include "client/link/address.h"
@@ -60,9 +61,12 @@ static void tell_step(struct doctor *doctor, bool good, const char *step, const 
     if (good && doctor->cli.quiet)
         return;
     if (doctor->cli.json) {
-        printf("{\"step\":\"%s\",\"ok\":%s,\"text\":", step, good ? "true" : "false");
-        cli_json_text(stdout, text, strlen(text));
-        puts("}");
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, "step", str_of(step));
+        json_put_bool(json, "ok", good);
+        json_put_text(json, "text", str_of(text));
+        json_line_end(stdout);
     } else {
         printf("%-7s%-12s %s\n", good ? "ok" : "FAILED", step, text);
     }

@@ -1,5 +1,6 @@
 /* penstock du: the space topics take, asked of a broker or counted in its directories. */
 #include "client/cli/du.h"
+#include "client/cli/json_line.h"
 
 #include "common/hashmap.h"
 #include "common/str.h"
@@ -247,13 +248,14 @@ void du_print_size(bool whole_bytes, uint64_t bytes)
 static void print_du_row(const struct du *du, const struct row *row)
 {
     if (du->cli.json) {
-        printf("{\"%s\":", du->by_partition ? "partition" : "topic");
-        cli_json_text(stdout, row->name, strlen(row->name));
-        printf(",\"bytes\":%llu,\"partitions\":%llu", (unsigned long long)row->bytes,
-               (unsigned long long)row->partitions);
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, du->by_partition ? "partition" : "topic", str_of(row->name));
+        json_put_number(json, "bytes", (int64_t)row->bytes);
+        json_put_number(json, "partitions", (int64_t)row->partitions);
         if (du->directory_count == 0)
-            printf(",\"mapped\":%llu", (unsigned long long)row->mapped);
-        puts("}");
+            json_put_number(json, "mapped", (int64_t)row->mapped);
+        json_line_end(stdout);
         return;
     }
     du_print_size(du->whole_bytes, row->bytes);

@@ -1,17 +1,23 @@
 /* penstock du -l: the log directories of the brokers. */
 #include "client/cli/du.h"
+#include "client/cli/json_line.h"
 
 #include <inttypes.h>
 #include <string.h>
 
 static void print_dir_json(const struct pst_log_dir *dir, bool cordoned, int64_t bytes)
 {
-    printf("{\"broker\":%" PRId32 ",\"dir\":", dir->broker);
-    cli_json_text(stdout, dir->path, strlen(dir->path));
-    printf(",\"online\":%s,\"cordoned\":%s,\"bytes\":%" PRId64 ",\"partitions\":%zu,\"total_bytes\":%" PRId64
-           ",\"usable_bytes\":%" PRId64 "}\n",
-           dir->code == PST_ERR_NONE ? "true" : "false", cordoned ? "true" : "false", bytes,
-           dir->replica_count, dir->total_bytes, dir->usable_bytes);
+    struct buf *json = json_line_begin();
+
+    json_put_number(json, "broker", dir->broker);
+    json_put_text(json, "dir", str_of(dir->path));
+    json_put_bool(json, "online", dir->code == PST_ERR_NONE);
+    json_put_bool(json, "cordoned", cordoned);
+    json_put_number(json, "bytes", bytes);
+    json_put_number(json, "partitions", (int64_t)dir->replica_count);
+    json_put_number(json, "total_bytes", dir->total_bytes);
+    json_put_number(json, "usable_bytes", dir->usable_bytes);
+    json_line_end(stdout);
 }
 
 static void print_dir(const struct pst_log_dir *dir, bool cordoned, int64_t bytes, bool whole_bytes)

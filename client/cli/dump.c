@@ -1,5 +1,6 @@
 /* penstock dump: segments, indexes, snapshots, checkpoints, as text or JSON. */
 #include "client/cli/dump.h"
+#include "client/cli/json_line.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -88,9 +89,11 @@ static void print_file(const struct dump *dump, const struct stat *info)
     if (dump->problems)
         return;
     if (dump->cli.json) {
-        fputs("{\"file\":", stdout);
-        cli_json_text(stdout, dump->path, strlen(dump->path));
-        printf(",\"size\":%lld}\n", (long long)info->st_size);
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, "file", str_of(dump->path));
+        json_put_number(json, "size", info->st_size);
+        json_line_end(stdout);
     } else {
         printf("== %s  %lld bytes\n", dump->path, (long long)info->st_size);
     }
@@ -207,12 +210,17 @@ static uint64_t bytes_to_dump(const char *path, unsigned depth)
 
 static void print_verdict(const struct dump *dump)
 {
-    if (dump->cli.json)
-        printf("{\"files\":%llu,\"bytes\":%llu,\"problems\":%llu}\n", (unsigned long long)dump->file_count,
-               (unsigned long long)dump->bytes, (unsigned long long)dump->problem_count);
-    else if (!dump->cli.quiet && dump->problem_count == 0)
+    if (dump->cli.json) {
+        struct buf *json = json_line_begin();
+
+        json_put_number(json, "files", (int64_t)dump->file_count);
+        json_put_number(json, "bytes", (int64_t)dump->bytes);
+        json_put_number(json, "problems", (int64_t)dump->problem_count);
+        json_line_end(stdout);
+    } else if (!dump->cli.quiet && dump->problem_count == 0) {
         printf("%llu files with %llu bytes of records: all is well\n", (unsigned long long)dump->file_count,
                (unsigned long long)dump->bytes);
+    }
 }
 
 static int run_dump(struct dump *dump)

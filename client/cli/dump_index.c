@@ -1,5 +1,6 @@
 /* The fixed-size entries: offset index, time index, aborted transactions; producer snapshots; text files. */
 #include "client/cli/dump.h"
+#include "client/cli/json_line.h"
 
 #include "common/arena.h"
 #include "common/crc32c.h"
@@ -67,9 +68,15 @@ bool dump_offset_index(struct dump *dump, FILE *file)
         verify_place(dump, log, position - OFFSET_ENTRY_BYTES, offset, file_position);
         last_offset = offset;
         last_file_position = file_position;
-        if (!dump->problems)
-            printf(dump->cli.json ? "{\"offset\":%lld,\"position\":%u}\n" : "offset %lld  position %u\n",
-                   (long long)offset, file_position);
+        if (!dump->problems && dump->cli.json) {
+            struct buf *json = json_line_begin();
+
+            json_put_number(json, "offset", offset);
+            json_put_number(json, "position", file_position);
+            json_line_end(stdout);
+        } else if (!dump->problems) {
+            printf("offset %lld  position %u\n", (long long)offset, file_position);
+        }
     }
     if (log != NULL)
         fclose(log);
@@ -91,9 +98,15 @@ bool dump_time_index(struct dump *dump, FILE *file)
             dump_problem(dump, position - TIME_ENTRY_BYTES, "time %lld follows time %lld",
                          (long long)timestamp_ms, (long long)last_timestamp_ms);
         last_timestamp_ms = timestamp_ms;
-        if (!dump->problems)
-            printf(dump->cli.json ? "{\"timestamp\":%lld,\"offset\":%lld}\n" : "time %lld  offset %lld\n",
-                   (long long)timestamp_ms, (long long)offset);
+        if (!dump->problems && dump->cli.json) {
+            struct buf *json = json_line_begin();
+
+            json_put_number(json, "timestamp", timestamp_ms);
+            json_put_number(json, "offset", offset);
+            json_line_end(stdout);
+        } else if (!dump->problems) {
+            printf("time %lld  offset %lld\n", (long long)timestamp_ms, (long long)offset);
+        }
     }
     return true;
 }
@@ -110,12 +123,19 @@ bool dump_txn_index(struct dump *dump, FILE *file)
         if (load_be16(entry) != 0 || first_offset > last_offset)
             dump_problem(dump, position - TXN_ENTRY_BYTES, "version %u, offsets %lld to %lld",
                          load_be16(entry), (long long)first_offset, (long long)last_offset);
-        if (!dump->problems)
-            printf(dump->cli.json ? "{\"producerId\":%lld,\"firstOffset\":%lld,\"lastOffset\":%lld,"
-                                    "\"lastStableOffset\":%lld}\n"
-                                  : "aborted by producer %lld  offsets %lld-%lld  last stable offset %lld\n",
+        if (!dump->problems && dump->cli.json) {
+            struct buf *json = json_line_begin();
+
+            json_put_number(json, "producerId", (int64_t)load_be64(entry + 2));
+            json_put_number(json, "firstOffset", first_offset);
+            json_put_number(json, "lastOffset", last_offset);
+            json_put_number(json, "lastStableOffset", (int64_t)load_be64(entry + 26));
+            json_line_end(stdout);
+        } else if (!dump->problems) {
+            printf("aborted by producer %lld  offsets %lld-%lld  last stable offset %lld\n",
                    (long long)load_be64(entry + 2), (long long)first_offset, (long long)last_offset,
                    (long long)load_be64(entry + 26));
+        }
     }
     return true;
 }
@@ -127,16 +147,25 @@ static void print_producers(struct dump *dump, const struct producer_snapshot *s
 
         if (dump->count_max >= 0 && i >= dump->count_max)
             return;
-        printf(
-            dump->cli.json
-                ? "{\"producerId\":%lld,\"epoch\":%d,\"lastSequence\":%d,\"lastOffset\":%lld,"
-                  "\"offsetDelta\":%d,\"timestamp\":%lld,\"coordinatorEpoch\":%d,"
-                  "\"currentTxnFirstOffset\":%lld}\n"
-                : "producer %lld  epoch %d  last sequence %d  last offset %lld  offset delta %d  time %lld  "
-                  "coordinator epoch %d  transaction from %lld\n",
-            (long long)entry->producer_id, entry->epoch, entry->last_sequence, (long long)entry->last_offset,
-            entry->offset_delta, (long long)entry->timestamp, entry->coordinator_epoch,
-            (long long)entry->current_txn_first_offset);
+        if (dump->cli.json) {
+            struct buf *json = json_line_begin();
+
+            json_put_number(json, "producerId", entry->producer_id);
+            json_put_number(json, "epoch", entry->epoch);
+            json_put_number(json, "lastSequence", entry->last_sequence);
+            json_put_number(json, "lastOffset", entry->last_offset);
+            json_put_number(json, "offsetDelta", entry->offset_delta);
+            json_put_number(json, "timestamp", entry->timestamp);
+            json_put_number(json, "coordinatorEpoch", entry->coordinator_epoch);
+            json_put_number(json, "currentTxnFirstOffset", entry->current_txn_first_offset);
+            json_line_end(stdout);
+            continue;
+        }
+        printf("producer %lld  epoch %d  last sequence %d  last offset %lld  offset delta %d  time %lld  "
+               "coordinator epoch %d  transaction from %lld\n",
+               (long long)entry->producer_id, entry->epoch, entry->last_sequence,
+               (long long)entry->last_offset, entry->offset_delta, (long long)entry->timestamp,
+               entry->coordinator_epoch, (long long)entry->current_txn_first_offset);
     }
 }
 
@@ -185,9 +214,8 @@ bool dump_text(struct dump *dump, FILE *file)
         if (dump->problems)
             continue;
         if (dump->cli.json) {
-            fputs("{\"line\":", stdout);
-            cli_json_text(stdout, line, strlen(line));
-            fputs("}\n", stdout);
+            json_put_text(json_line_begin(), "line", str_of(line));
+            json_line_end(stdout);
         } else {
             puts(line);
         }

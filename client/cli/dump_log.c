@@ -1,5 +1,6 @@
 /* Record batches of a segment or a metadata snapshot, checked one after the other. */
 #include "client/cli/dump.h"
+#include "client/cli/json_line.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -36,20 +37,26 @@ static void print_batch_text(const struct scan *scan, const struct record_batch_
 
 static void print_batch_json(const struct scan *scan, const struct record_batch_info *info)
 {
-    static const char *const flags[] = {"false", "true"};
+    struct buf *json = json_line_begin();
 
-    printf("{\"baseOffset\":%lld,\"lastOffset\":%lld,\"records\":%d,\"position\":%lld,\"size\":%u,"
-           "\"baseTimestamp\":%lld,\"maxTimestamp\":%lld,\"compression\":\"%s\",\"leaderEpoch\":%d,"
-           "\"producerId\":%lld,\"producerEpoch\":%d,\"baseSequence\":%d,\"appendTime\":%s,"
-           "\"transactional\":%s,\"control\":%s,\"crc\":%u}\n",
-           (long long)info->base_offset, (long long)info->last_offset, info->record_count,
-           (long long)scan->position, info->size_bytes, (long long)info->base_timestamp_ms,
-           (long long)info->max_timestamp_ms,
-           compress_name((enum compress_codec)(info->attributes & RECORD_BATCH_CODEC_MASK)),
-           info->leader_epoch, (long long)info->producer_id, info->producer_epoch, info->base_sequence,
-           flags[(info->attributes & RECORD_BATCH_LOG_APPEND_TIME) != 0],
-           flags[(info->attributes & RECORD_BATCH_TRANSACTIONAL) != 0],
-           flags[(info->attributes & RECORD_BATCH_CONTROL) != 0], info->crc);
+    json_put_number(json, "baseOffset", info->base_offset);
+    json_put_number(json, "lastOffset", info->last_offset);
+    json_put_number(json, "records", info->record_count);
+    json_put_number(json, "position", scan->position);
+    json_put_number(json, "size", info->size_bytes);
+    json_put_number(json, "baseTimestamp", info->base_timestamp_ms);
+    json_put_number(json, "maxTimestamp", info->max_timestamp_ms);
+    json_put_text(json, "compression",
+                  str_of(compress_name((enum compress_codec)(info->attributes & RECORD_BATCH_CODEC_MASK))));
+    json_put_number(json, "leaderEpoch", info->leader_epoch);
+    json_put_number(json, "producerId", info->producer_id);
+    json_put_number(json, "producerEpoch", info->producer_epoch);
+    json_put_number(json, "baseSequence", info->base_sequence);
+    json_put_bool(json, "appendTime", (info->attributes & RECORD_BATCH_LOG_APPEND_TIME) != 0);
+    json_put_bool(json, "transactional", (info->attributes & RECORD_BATCH_TRANSACTIONAL) != 0);
+    json_put_bool(json, "control", (info->attributes & RECORD_BATCH_CONTROL) != 0);
+    json_put_number(json, "crc", info->crc);
+    json_line_end(stdout);
 }
 
 static void walk_records(struct scan *scan, const struct record_batch_info *info)

@@ -1,5 +1,7 @@
-/* One record: key, value and headers as text, or decoded when its topic is one of the broker's own. */
+/* One record: key, value and headers as text, or decoded when its topic is one of the broker's own.
+ * The functions write to `json`, or print text if that is NULL. */
 #include "client/cli/dump.h"
+#include "client/cli/json_line.h"
 
 #include "common/arena.h"
 #include "common/repeated.h"
@@ -30,10 +32,10 @@ static void print_record_text(struct str text)
     }
 }
 
-static void print_part(const struct dump *dump, const char *name, struct str text)
+static void print_part(struct buf *json, const char *name, struct str text)
 {
-    if (dump->cli.json) {
-        cli_json_part(stdout, name, text.at, text.length);
+    if (json != NULL) {
+        json_put_lossless(json, name, text);
         return;
     }
     printf("  %s ", name);
@@ -82,7 +84,7 @@ static bool collect_headers(struct arena *arena, struct str rest, struct headers
 }
 
 /* An object, as it always was; a name that comes more than once has the list of its values. */
-static void print_json_headers(struct str raw)
+static void print_json_headers(struct buf *json, struct str raw)
 {
     struct arena *arena = arena_new(DECODED_BYTES_MAX);
     struct headers headers = {0};
@@ -90,47 +92,42 @@ static void print_json_headers(struct str raw)
 
     if (arena == NULL || !collect_headers(arena, raw, &headers))
         headers.count = 0;
-    fputs(",\"headers\":{", stdout);
+    json_open(json, "headers", '{');
     for (uint32_t i = 0; i < headers.count; i++) {
-        bool several = headers.repeated[i].first == i && headers.repeated[i].count > 1;
+        bool several = headers.repeated[i].count > 1;
 
+        is_text = is_text && json_is_lossless(headers.names[i]) && json_is_lossless(headers.values[i]);
         if (headers.repeated[i].first != i)
             continue;
-        if (i > 0)
-            putchar(',');
-        is_text = cli_json_text(stdout, headers.names[i].at, headers.names[i].length) && is_text;
-        fputs(several ? ":[" : ":", stdout);
-        is_text = cli_json_text(stdout, headers.values[i].at, headers.values[i].length) && is_text;
-        for (uint32_t k = headers.next[i]; k > 0; k = headers.next[k]) {
-            putchar(',');
-            is_text = cli_json_text(stdout, headers.values[k].at, headers.values[k].length) && is_text;
-        }
+        json_put_name(json, headers.names[i]);
         if (several)
-            putchar(']');
+            json_open(json, NULL, '[');
+        json_put_text(json, NULL, headers.values[i]);
+        for (uint32_t k = headers.next[i]; k > 0; k = headers.next[k])
+            json_put_text(json, NULL, headers.values[k]);
+        if (several)
+            json_close(json, ']');
     }
-    putchar('}');
-    if (!is_text)
-        fputs(",\"headers_base64\":[", stdout);
-    for (uint32_t i = 0; !is_text && i < headers.count; i++) {
-        if (i > 0)
-            putchar(',');
-        cli_json_base64(stdout, headers.names[i].at, headers.names[i].length);
-        putchar(',');
-        cli_json_base64(stdout, headers.values[i].at, headers.values[i].length);
+    json_close(json, '}');
+    if (!is_text) {
+        json_open(json, "headers_base64", '[');
+        for (uint32_t i = 0; i < headers.count; i++) {
+            json_put_base64(json, NULL, headers.names[i]);
+            json_put_base64(json, NULL, headers.values[i]);
+        }
+        json_close(json, ']');
     }
-    if (!is_text)
-        putchar(']');
     arena_free(arena);
 }
 
-static void print_plain(const struct dump *dump, const struct record *record)
+static void print_plain(struct buf *json, const struct record *record)
 {
     struct str rest = record->raw_headers;
     struct record_header header;
 
-    print_part(dump, "key", record->key);
-    print_part(dump, "value", record->value);
-    if (!dump->cli.json) {
+    print_part(json, "key", record->key);
+    print_part(json, "value", record->value);
+    if (json == NULL) {
         while (record_header_next(&rest, &header)) {
             fputs("  header ", stdout);
             print_record_text(header.key);
@@ -139,7 +136,7 @@ static void print_plain(const struct dump *dump, const struct record *record)
         }
         return;
     }
-    print_json_headers(record->raw_headers);
+    print_json_headers(json, record->raw_headers);
 }
 
 /* ---- records the broker itself writes ---- */
@@ -192,7 +189,7 @@ static bool is_of_groups(const char *name)
 }
 
 /* Prints `,"name":{"type":…,"version":…,"data":…}` or `  type vN {…}`; false: not decodable. */
-static bool print_decoded(const struct dump *dump, const char *name, const struct message_schema *schema,
+static bool print_decoded(struct buf *json, const char *name, const struct message_schema *schema,
                           int16_t version, struct wire_reader *reader)
 {
     struct arena *arena = arena_new(DECODED_BYTES_MAX);
@@ -208,18 +205,23 @@ static bool print_decoded(const struct dump *dump, const char *name, const struc
     if (decoded)
         message_format_json(schema, version, message, &text);
     decoded = decoded && text.status == PST_OK;
-    if (decoded && dump->cli.json)
-        printf(",\"%s\":{\"type\":\"%s\",\"version\":%d,\"data\":%.*s}", name, message_name(schema), version,
-               (int)text.length, (const char *)text.at);
-    else if (decoded)
+    if (decoded && json != NULL) {
+        json_open(json, name, '{');
+        json_put_text(json, "type", str_of(message_name(schema)));
+        json_put_number(json, "version", version);
+        json_put_name(json, str_of("data"));
+        buf_append_str(json, buf_view(&text));
+        json_close(json, '}');
+    } else if (decoded) {
         printf("  %s v%d %.*s", message_name(schema), version, (int)text.length, (const char *)text.at);
+    }
     buf_free(&text);
     arena_free(arena);
     return decoded;
 }
 
 /* The value's version is its first field, or stands in front of an EndTxnMarker. */
-static bool print_control(const struct dump *dump, const struct record *record)
+static bool print_control(struct buf *json, const struct record *record)
 {
     static const char *const names[] = {
         "abort", "commit", "leader-change", "snapshot-header", "snapshot-footer", "kraft-version", "voters"};
@@ -236,12 +238,15 @@ static bool print_control(const struct dump *dump, const struct record *record)
     type = wire_read_u16(&key);
     if (key.status != PST_OK || peek.status != PST_OK || type >= sizeof names / sizeof names[0])
         return false;
-    printf(dump->cli.json ? ",\"control\":\"%s\"" : "  control %s", names[type]);
-    return print_decoded(dump, "decoded", schema_named(schemas[type]), version, type <= 1 ? &peek : &value);
+    if (json != NULL)
+        json_put_text(json, "control", str_of(names[type]));
+    else
+        printf("  control %s", names[type]);
+    return print_decoded(json, "decoded", schema_named(schemas[type]), version, type <= 1 ? &peek : &value);
 }
 
 /* Value: frame version, type, version, message. */
-static bool print_metadata(const struct dump *dump, const struct record *record)
+static bool print_metadata(struct buf *json, const struct record *record)
 {
     struct wire_reader value = wire_reader_of(record->value.at, record->value.length);
     uint32_t frame = wire_read_uvarint(&value);
@@ -249,12 +254,12 @@ static bool print_metadata(const struct dump *dump, const struct record *record)
     uint32_t version = wire_read_uvarint(&value);
 
     return value.status == PST_OK && frame == 1 && type <= INT16_MAX && version <= INT16_MAX &&
-           print_decoded(dump, "decoded", schema_of_kind("record", (int16_t)type, NULL), (int16_t)version,
+           print_decoded(json, "decoded", schema_of_kind("record", (int16_t)type, NULL), (int16_t)version,
                          &value);
 }
 
 /* Key: its type and the key; value: version and message, null for a tombstone. */
-static bool print_coordinator(const struct dump *dump, const struct record *record,
+static bool print_coordinator(struct buf *json, const struct record *record,
                               bool (*belongs)(const char *name))
 {
     struct wire_reader key = wire_reader_of(record->key.at, record->key.length);
@@ -267,16 +272,19 @@ static bool print_coordinator(const struct dump *dump, const struct record *reco
         type = 1; /* an offset commit is keyed 0 or 1, and means the same */
     schema = schema_of_kind("key", type, belongs);
     if (key.status != PST_OK || schema == NULL ||
-        !print_decoded(dump, "key", schema, message_version_min(schema), &key))
+        !print_decoded(json, "key", schema, message_version_min(schema), &key))
         return false;
     if (record->value.at == NULL) {
-        fputs(dump->cli.json ? ",\"value\":null" : "  deleted", stdout);
+        if (json != NULL)
+            json_put_null(json, "value");
+        else
+            fputs("  deleted", stdout);
         return true;
     }
     version = (int16_t)wire_read_u16(&value);
     if (value.status != PST_OK ||
-        !print_decoded(dump, "value", schema_of_kind("value", type, belongs), version, &value))
-        print_part(dump, "value", record->value);
+        !print_decoded(json, "value", schema_of_kind("value", type, belongs), version, &value))
+        print_part(json, "value", record->value);
     return true;
 }
 
@@ -293,27 +301,36 @@ static bool is_in_topic(const char *path, const char *topic)
     return name_starts_with(start, topic) && start[strlen(topic)] == '-';
 }
 
-static bool print_known(const struct dump *dump, const struct record_batch_info *batch,
+static bool print_known(struct buf *json, const char *path, const struct record_batch_info *batch,
                         const struct record *record)
 {
     if (batch->attributes & RECORD_BATCH_CONTROL)
-        return print_control(dump, record);
-    if (is_in_topic(dump->path, "__cluster_metadata"))
-        return print_metadata(dump, record);
-    if (is_in_topic(dump->path, "__consumer_offsets"))
-        return print_coordinator(dump, record, is_of_groups);
-    if (is_in_topic(dump->path, "__transaction_state"))
-        return print_coordinator(dump, record, is_of_transactions);
-    if (is_in_topic(dump->path, "__share_group_state"))
-        return print_coordinator(dump, record, is_of_share_state);
+        return print_control(json, record);
+    if (is_in_topic(path, "__cluster_metadata"))
+        return print_metadata(json, record);
+    if (is_in_topic(path, "__consumer_offsets"))
+        return print_coordinator(json, record, is_of_groups);
+    if (is_in_topic(path, "__transaction_state"))
+        return print_coordinator(json, record, is_of_transactions);
+    if (is_in_topic(path, "__share_group_state"))
+        return print_coordinator(json, record, is_of_share_state);
     return false;
 }
 
 void dump_record(const struct dump *dump, const struct record_batch_info *batch, const struct record *record)
 {
-    printf(dump->cli.json ? "{\"offset\":%lld,\"timestamp\":%lld" : "  offset %lld  time %lld",
-           (long long)record->offset, (long long)record->timestamp_ms);
-    if (!print_known(dump, batch, record))
-        print_plain(dump, record);
-    fputs(dump->cli.json ? "}\n" : "\n", stdout);
+    struct buf *json = dump->cli.json ? json_line_begin() : NULL;
+
+    if (json != NULL) {
+        json_put_number(json, "offset", record->offset);
+        json_put_number(json, "timestamp", record->timestamp_ms);
+    } else {
+        printf("  offset %lld  time %lld", (long long)record->offset, (long long)record->timestamp_ms);
+    }
+    if (!print_known(json, dump->path, batch, record))
+        print_plain(json, record);
+    if (json != NULL)
+        json_line_end(stdout);
+    else
+        putchar('\n');
 }

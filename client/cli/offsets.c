@@ -1,6 +1,7 @@
 /* penstock offsets: where partitions begin and end, or what offset a time has.  penstock records: deletes
  * from the front. */
 #include "client/cli/cli.h"
+#include "client/cli/json_line.h"
 #include "client/cli/when.h"
 
 #include <inttypes.h>
@@ -45,10 +46,13 @@ static void print_bounds(const struct offsets *offsets, const struct pst_offset_
                          const struct pst_offset_query *high)
 {
     if (offsets->cli.json) {
-        fputs("{\"topic\":", stdout);
-        cli_json_text(stdout, low->topic, strlen(low->topic));
-        printf(",\"partition\":%d,\"start\":%" PRId64 ",\"end\":%" PRId64 "}\n", low->partition, low->offset,
-               high->offset);
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, "topic", str_of(low->topic));
+        json_put_number(json, "partition", low->partition);
+        json_put_number(json, "start", low->offset);
+        json_put_number(json, "end", high->offset);
+        json_line_end(stdout);
     } else {
         printf("%s %d  start %" PRId64 "  end %" PRId64 "  records %" PRId64 "\n", low->topic, low->partition,
                low->offset, high->offset, high->offset - low->offset);
@@ -58,10 +62,13 @@ static void print_bounds(const struct offsets *offsets, const struct pst_offset_
 static void print_time(const struct offsets *offsets, const struct pst_offset_query *found)
 {
     if (offsets->cli.json) {
-        fputs("{\"topic\":", stdout);
-        cli_json_text(stdout, found->topic, strlen(found->topic));
-        printf(",\"partition\":%d,\"offset\":%" PRId64 ",\"timestamp\":%" PRId64 "}\n", found->partition,
-               found->offset, found->record_timestamp_ms);
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, "topic", str_of(found->topic));
+        json_put_number(json, "partition", found->partition);
+        json_put_number(json, "offset", found->offset);
+        json_put_number(json, "timestamp", found->record_timestamp_ms);
+        json_line_end(stdout);
     } else {
         printf("%s %d  offset %" PRId64 "  timestamp %" PRId64 "\n", found->topic, found->partition,
                found->offset, found->record_timestamp_ms);
@@ -184,9 +191,12 @@ static int delete_records(void *arg)
         return CLI_FAILED;
     }
     if (offsets->cli.json && !offsets->cli.quiet) {
-        fputs("{\"topic\":", stdout);
-        cli_json_text(stdout, deletion.topic, strlen(deletion.topic));
-        printf(",\"partition\":%d,\"start\":%" PRId64 "}\n", deletion.partition, deletion.low_watermark);
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, "topic", str_of(deletion.topic));
+        json_put_number(json, "partition", deletion.partition);
+        json_put_number(json, "start", deletion.low_watermark);
+        json_line_end(stdout);
     } else if (!offsets->cli.quiet)
         printf("%s %d now starts at %" PRId64 "\n", deletion.topic, deletion.partition,
                deletion.low_watermark);

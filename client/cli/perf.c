@@ -1,5 +1,6 @@
 /* penstock perf: produce, consume, latency. */
 #include "client/cli/cli.h"
+#include "client/cli/json_line.h"
 #include "common/histogram.h"
 
 #include <pthread.h>
@@ -104,19 +105,28 @@ static double cpu_seconds(void)
            (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6;
 }
 
-static void print_latency(const struct perf *perf)
-{
-    static const double percents[] = {50, 95, 99, 99.9};
-    const struct histogram *latency = &perf->latency;
+static const double percents[] = {50, 95, 99, 99.9};
 
-    if (latency->count == 0)
-        return;
-    printf(perf->cli.json ? ",\"latency_ms\":{\"mean\":%.3f" : "latency ms: mean %.3f",
-           (double)latency->sum_us / (double)latency->count / 1000);
+static void put_latency(struct buf *json, const struct histogram *latency)
+{
+    char name[16];
+
+    json_open(json, "latency_ms", '{');
+    json_put_fixed(json, "mean", (double)latency->sum_us / (double)latency->count / 1000, 3);
+    for (size_t i = 0; i < sizeof percents / sizeof percents[0]; i++) {
+        snprintf(name, sizeof name, "p%g", percents[i]);
+        json_put_fixed(json, name, (double)histogram_percentile(latency, percents[i]) / 1000, 3);
+    }
+    json_put_fixed(json, "max", (double)latency->max_us / 1000, 3);
+    json_close(json, '}');
+}
+
+static void print_latency(const struct histogram *latency)
+{
+    printf("latency ms: mean %.3f", (double)latency->sum_us / (double)latency->count / 1000);
     for (size_t i = 0; i < sizeof percents / sizeof percents[0]; i++)
-        printf(perf->cli.json ? ",\"p%g\":%.3f" : ", p%g %.3f", percents[i],
-               (double)histogram_percentile(latency, percents[i]) / 1000);
-    printf(perf->cli.json ? ",\"max\":%.3f}" : ", max %.3f\n", (double)latency->max_us / 1000);
+        printf(", p%g %.3f", percents[i], (double)histogram_percentile(latency, percents[i]) / 1000);
+    printf(", max %.3f\n", (double)latency->max_us / 1000);
 }
 
 static int report(const struct perf *perf, const char *verb)
@@ -125,17 +135,25 @@ static int report(const struct perf *perf, const char *verb)
     double records = (double)perf->records;
     double megabytes = (double)perf->bytes / 1e6;
 
-    if (perf->cli.json)
-        printf("{\"test\":\"%s\",\"records\":%.0f,\"failed\":%llu,\"seconds\":%.3f,\"records_per_s\":%.0f,"
-               "\"mb_per_s\":%.2f,\"client_cpu_s\":%.3f",
-               verb, records, (unsigned long long)perf->failed, seconds, records / seconds,
-               megabytes / seconds, cpu_seconds());
-    else
+    if (perf->cli.json) {
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, "test", str_of(verb));
+        json_put_number(json, "records", (int64_t)perf->records);
+        json_put_number(json, "failed", (int64_t)perf->failed);
+        json_put_fixed(json, "seconds", seconds, 3);
+        json_put_fixed(json, "records_per_s", records / seconds, 0);
+        json_put_fixed(json, "mb_per_s", megabytes / seconds, 2);
+        json_put_fixed(json, "client_cpu_s", cpu_seconds(), 3);
+        if (perf->latency.count > 0)
+            put_latency(json, &perf->latency);
+        json_line_end(stdout);
+    } else {
         printf("%.0f records in %.3f s: %.0f records/s, %.2f MB/s, cpu %.3f s\n", records, seconds,
                records / seconds, megabytes / seconds, cpu_seconds());
-    print_latency(perf);
-    if (perf->cli.json)
-        puts("}");
+        if (perf->latency.count > 0)
+            print_latency(&perf->latency);
+    }
     if (perf->failed > 0)
         cli_complain(&perf->cli, "%llu records were not delivered", (unsigned long long)perf->failed);
     return perf->failed == 0 ? CLI_OK : CLI_FAILED;

@@ -1,6 +1,6 @@
 #include "client/cli/printer.h"
+#include "client/cli/json_line.h"
 
-#include "client/cli/cli.h"
 #include "client/cli/escape.h"
 #include "common/bytes.h"
 
@@ -114,40 +114,40 @@ static void write_formatted(const struct printer *printer, const struct pst_mess
     }
 }
 
-/* Names and values in turn.  False: bytes that are no text were replaced. */
-static bool write_json_headers(const struct printer *printer, const struct pst_message *message,
-                               bool (*write)(FILE *out, const void *bytes, size_t length))
+/* Names and values alternate in one list.  False: some of them are not UTF-8. */
+static bool put_headers(struct buf *json, const char *name, const struct pst_message *message,
+                        void (*put)(struct buf *to, const char *name, struct str bytes))
 {
     struct pst_header header;
     bool is_text = true;
 
-    putc('[', printer->out);
+    json_open(json, name, '[');
     for (size_t i = 0; pst_message_header(message, i, &header); i++) {
-        if (i > 0)
-            putc(',', printer->out);
-        is_text = write(printer->out, header.key, header.key_bytes) && is_text;
-        putc(',', printer->out);
-        is_text = write(printer->out, header.value, header.value_bytes) && is_text;
+        struct str key = str_of_bytes(header.key, header.key_bytes),
+                   value = str_of_bytes(header.value, header.value_bytes);
+
+        put(json, NULL, key);
+        put(json, NULL, value);
+        is_text = is_text && json_is_lossless(key) && json_is_lossless(value);
     }
-    putc(']', printer->out);
+    json_close(json, ']');
     return is_text;
 }
 
 static void write_json(const struct printer *printer, const struct pst_message *message)
 {
-    fputs("{\"topic\":", printer->out);
-    cli_json_text(printer->out, message->topic, strlen(message->topic));
-    fprintf(printer->out,
-            ",\"partition\":%d,\"offset\":%" PRId64 ",\"tstype\":\"%s\",\"ts\":%" PRId64 ",\"headers\":",
-            message->partition, message->offset, message->log_append_time ? "logappend" : "create",
-            message->timestamp_ms);
-    if (!write_json_headers(printer, message, cli_json_text)) {
-        fputs(",\"headers_base64\":", printer->out);
-        write_json_headers(printer, message, cli_json_base64);
-    }
-    cli_json_part(printer->out, "key", message->key, message->key_bytes);
-    cli_json_part(printer->out, "payload", message->value, message->value_bytes);
-    fputs("}\n", printer->out);
+    struct buf *json = json_line_begin();
+
+    json_put_text(json, "topic", str_of(message->topic));
+    json_put_number(json, "partition", message->partition);
+    json_put_number(json, "offset", message->offset);
+    json_put_text(json, "tstype", str_of(message->log_append_time ? "logappend" : "create"));
+    json_put_number(json, "ts", message->timestamp_ms);
+    if (!put_headers(json, "headers", message, json_put_text))
+        put_headers(json, "headers_base64", message, json_put_base64);
+    json_put_lossless(json, "key", str_of_bytes(message->key, message->key_bytes));
+    json_put_lossless(json, "payload", str_of_bytes(message->value, message->value_bytes));
+    json_line_end(printer->out);
 }
 
 void printer_write(const struct printer *printer, const struct pst_message *message)

@@ -1,4 +1,5 @@
 #include "client/cli/promote.h"
+#include "client/cli/json_line.h"
 
 #include "broker/log/checkpoint.h"
 #include "broker/log/log_dir.h"
@@ -174,15 +175,16 @@ static void tell_steps(const struct promotion *promotion, bool dry_run)
 static void tell_json(const struct promotion *promotion, bool dry_run)
 {
     const struct meta_properties *meta = log_dir_meta(promotion->dir);
+    struct buf *json = json_line_begin();
 
-    printf("{\"promoted\":%s,\"cluster\":", dry_run ? "false" : "true");
-    cli_json_text(stdout, meta->cluster_id, strlen(meta->cluster_id));
-    printf(",\"broker\":%d,\"topics\":%zu,\"partitions\":%zu,\"bootstrap\":", meta->node_id,
-           metadata_topic_count(promotion->image), metadata_partition_total(promotion->image));
-    cli_json_text(stdout, promotion->file, strlen(promotion->file));
-    printf(",\"kept\":");
-    cli_json_text(stdout, promotion->kept, strlen(promotion->kept));
-    printf("}\n");
+    json_put_bool(json, "promoted", !dry_run);
+    json_put_text(json, "cluster", str_of(meta->cluster_id));
+    json_put_number(json, "broker", meta->node_id);
+    json_put_number(json, "topics", (int64_t)metadata_topic_count(promotion->image));
+    json_put_number(json, "partitions", (int64_t)metadata_partition_total(promotion->image));
+    json_put_text(json, "bootstrap", str_of(promotion->file));
+    json_put_text(json, "kept", str_of(promotion->kept));
+    json_line_end(stdout);
 }
 
 int promote_directory(const struct cli *cli, const char *directory, const char *controllers, bool dry_run)

@@ -1,5 +1,6 @@
 /* penstock quotas: how much clients may use up. */
 #include "client/cli/cli.h"
+#include "client/cli/json_line.h"
 
 #include "common/str.h"
 
@@ -79,34 +80,50 @@ static const char *shown(const char *name)
     return name != NULL && name[0] == '\0' ? "*" : name;
 }
 
-static void print_entity(const struct pst_quota_entity *entity, bool json)
+static struct buf *begin_entity_json(const struct pst_quota_entity *entity)
+{
+    struct buf *json = json_line_begin();
+
+    json_put_text(json, "user", str_of(shown(entity->user)));
+    json_put_text(json, "client_id", str_of(shown(entity->client_id)));
+    json_put_text(json, "ip", str_of(shown(entity->ip)));
+    return json;
+}
+
+static void print_entity(const struct pst_quota_entity *entity)
 {
     const char *const parts[][2] = {
         {"user", shown(entity->user)}, {"client_id", shown(entity->client_id)}, {"ip", shown(entity->ip)}};
     const char *between = "";
 
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
-        if (json) {
-            printf("%s\"%s\":", i == 0 ? "" : ",", parts[i][0]);
-            cli_json_text(stdout, parts[i][1], parts[i][1] == NULL ? 0 : strlen(parts[i][1]));
-        } else if (parts[i][1] != NULL) {
+        if (parts[i][1] != NULL) {
             printf("%s%s %s", between, parts[i][0], parts[i][1]);
             between = ", ";
         }
     }
 }
 
-static void print_quotas(const struct quotas *quotas, const struct pst_quota_entry *entry)
+static void print_quotas_json(const struct pst_quota_entry *entry)
 {
-    bool json = quotas->cli.json;
+    struct buf *json = begin_entity_json(&entry->entity);
 
-    fputs(json ? "{" : "", stdout);
-    print_entity(&entry->entity, json);
-    fputs(json ? ",\"quotas\":{" : " ", stdout);
+    json_open(json, "quotas", '{');
+    for (size_t i = 0; i < entry->quota_count; i++) {
+        json_put_name(json, str_of(entry->quotas[i].key));
+        buf_printf(json, "%.15g", entry->quotas[i].value);
+    }
+    json_close(json, '}');
+    json_line_end(stdout);
+}
+
+static void print_quotas(const struct pst_quota_entry *entry)
+{
+    print_entity(&entry->entity);
+    putchar(' ');
     for (size_t i = 0; i < entry->quota_count; i++)
-        printf(json ? "%s\"%s\":%.15g" : "%s %s=%.15g", json && i > 0 ? "," : "", entry->quotas[i].key,
-               entry->quotas[i].value);
-    puts(json ? "}}" : "");
+        printf(" %s=%.15g", entry->quotas[i].key, entry->quotas[i].value);
+    putchar('\n');
 }
 
 /* ---- what is given ---- */
@@ -217,10 +234,13 @@ static int alter_quotas(struct quotas *quotas, bool remove)
         cli_complain_code(&quotas->cli, all.outcome.code, all.outcome.text, "%s", quotas->cli.argv[0]);
         code = CLI_FAILED;
     }
-    if (code == CLI_OK && !quotas->cli.quiet) {
-        fputs(quotas->cli.json ? "{" : "changed ", stdout);
-        print_entity(&quotas->entity, quotas->cli.json);
-        puts(quotas->cli.json ? ",\"outcome\":\"changed\"}" : "");
+    if (code == CLI_OK && !quotas->cli.quiet && quotas->cli.json) {
+        json_put_text(begin_entity_json(&quotas->entity), "outcome", str_of("changed"));
+        json_line_end(stdout);
+    } else if (code == CLI_OK && !quotas->cli.quiet) {
+        fputs("changed ", stdout);
+        print_entity(&quotas->entity);
+        putchar('\n');
     }
     pst_result_free(own);
     free(changes);
@@ -250,7 +270,7 @@ static int list_quotas(void *arg)
         return CLI_FAILED;
     }
     for (size_t i = 0; i < found->count; i++)
-        print_quotas(quotas, &found->entries[i]);
+        (quotas->cli.json ? print_quotas_json : print_quotas)(&found->entries[i]);
     if (found->count == 0)
         cli_remark(&quotas->cli, "there is none");
     pst_result_free(found);

@@ -4,6 +4,7 @@
  * Files of the data are opened for reading only; what recovery would do to them is noted, what it makes anew
  * lands in the scratch directory.  So this says what a start does. */
 #include "client/cli/cli.h"
+#include "client/cli/json_line.h"
 
 #include "broker/log/checkpoint.h"
 #include "broker/log/log.h"
@@ -370,20 +371,17 @@ static enum pst_status open_partition(const struct recover *recover, const char 
 
 static void print_json(const char *name, const char *outcome, const char *reason)
 {
-    printf("{\"partition\":");
-    cli_json_text(stdout, name, strlen(name));
-    printf(",\"outcome\":\"%s\",\"cutBytes\":%lld,\"actions\":[", outcome, (long long)notes.cut_bytes);
-    for (unsigned i = 0; i < notes.count; i++) {
-        if (i > 0)
-            putchar(',');
-        cli_json_text(stdout, notes.lines[i], strlen(notes.lines[i]));
-    }
-    printf("],\"reason\":");
-    if (reason == NULL)
-        fputs("null", stdout);
-    else
-        cli_json_text(stdout, reason, strlen(reason));
-    puts("}");
+    struct buf *json = json_line_begin();
+
+    json_put_text(json, "partition", str_of(name));
+    json_put_text(json, "outcome", str_of(outcome));
+    json_put_number(json, "cutBytes", notes.cut_bytes);
+    json_open(json, "actions", '[');
+    for (unsigned i = 0; i < notes.count; i++)
+        json_put_text(json, NULL, str_of(notes.lines[i]));
+    json_close(json, ']');
+    json_put_text(json, "reason", str_of(reason));
+    json_line_end(stdout);
 }
 
 static void print_notes(const struct recover *recover, const char *name, const char *reason)

@@ -1,5 +1,6 @@
 /* penstock topics: list, describe, create, delete, partitions. */
 #include "client/cli/cli.h"
+#include "client/cli/json_line.h"
 
 #include "protocol/error_codes.h"
 
@@ -81,10 +82,12 @@ static int topics_list(void *arg)
         const struct pst_topic_info *topic = &found->topics[i];
 
         if (topics->cli.json) {
-            printf("{\"topic\":");
-            cli_json_text(stdout, topic->name, strlen(topic->name));
-            printf(",\"partitions\":%zu,\"internal\":%s}\n", topic->partition_count,
-                   topic->internal ? "true" : "false");
+            struct buf *json = json_line_begin();
+
+            json_put_text(json, "topic", str_of(topic->name));
+            json_put_number(json, "partitions", (int64_t)topic->partition_count);
+            json_put_bool(json, "internal", topic->internal);
+            json_line_end(stdout);
         } else {
             printf("%s\n", topic->name);
         }
@@ -93,44 +96,56 @@ static int topics_list(void *arg)
     return CLI_OK;
 }
 
-static void print_nodes(const char *name, const int32_t *nodes, size_t count, bool json)
+static void put_nodes(struct buf *json, const char *name, const int32_t *nodes, size_t count)
 {
-    printf(json ? ",\"%s\":[" : "  %s ", name);
+    json_open(json, name, '[');
     for (size_t i = 0; i < count; i++)
-        printf("%s%d", i > 0 ? "," : "", nodes[i]);
-    if (json)
-        putchar(']');
-    else if (count == 0)
-        putchar('-');
+        json_put_number(json, NULL, nodes[i]);
+    json_close(json, ']');
 }
 
-static void print_topic(const struct pst_topic_info *topic, bool json)
+static void print_topic_json(const struct pst_topic_info *topic)
 {
-    if (json) {
-        printf("{\"topic\":");
-        cli_json_text(stdout, topic->name, strlen(topic->name));
-        printf(",\"internal\":%s,\"partitions\":[", topic->internal ? "true" : "false");
-    } else {
-        printf("%s  %zu partition%s%s\n", topic->name, topic->partition_count,
-               topic->partition_count == 1 ? "" : "s", topic->internal ? ", internal" : "");
-    }
+    struct buf *json = json_line_begin();
+
+    json_put_text(json, "topic", str_of(topic->name));
+    json_put_bool(json, "internal", topic->internal);
+    json_open(json, "partitions", '[');
     for (size_t i = 0; i < topic->partition_count; i++) {
         const struct pst_partition_info *p = &topic->partitions[i];
 
-        if (json)
-            printf("%s{\"partition\":%d,\"leader\":%d,\"epoch\":%d", i > 0 ? "," : "", p->partition,
-                   p->leader, p->leader_epoch);
-        else
-            printf("  %-5d leader %d  epoch %d", p->partition, p->leader, p->leader_epoch);
-        print_nodes("replicas", p->replicas, p->replica_count, json);
-        print_nodes("isr", p->in_sync, p->in_sync_count, json);
-        if (json)
-            printf(",\"error\":\"%s\"}", pst_err_name(p->code));
-        else
-            printf("%s%s\n", p->code != 0 ? "  " : "", p->code != 0 ? pst_err_name(p->code) : "");
+        json_open(json, NULL, '{');
+        json_put_number(json, "partition", p->partition);
+        json_put_number(json, "leader", p->leader);
+        json_put_number(json, "epoch", p->leader_epoch);
+        put_nodes(json, "replicas", p->replicas, p->replica_count);
+        put_nodes(json, "isr", p->in_sync, p->in_sync_count);
+        json_put_text(json, "error", str_of(pst_err_name(p->code)));
+        json_close(json, '}');
     }
-    if (json)
-        printf("]}\n");
+    json_close(json, ']');
+    json_line_end(stdout);
+}
+
+static void print_nodes(const char *name, const int32_t *nodes, size_t count)
+{
+    printf("  %s %s", name, count == 0 ? "-" : "");
+    for (size_t i = 0; i < count; i++)
+        printf("%s%d", i > 0 ? "," : "", nodes[i]);
+}
+
+static void print_topic(const struct pst_topic_info *topic)
+{
+    printf("%s  %zu partition%s%s\n", topic->name, topic->partition_count,
+           topic->partition_count == 1 ? "" : "s", topic->internal ? ", internal" : "");
+    for (size_t i = 0; i < topic->partition_count; i++) {
+        const struct pst_partition_info *p = &topic->partitions[i];
+
+        printf("  %-5d leader %d  epoch %d", p->partition, p->leader, p->leader_epoch);
+        print_nodes("replicas", p->replicas, p->replica_count);
+        print_nodes("isr", p->in_sync, p->in_sync_count);
+        printf("%s%s\n", p->code != 0 ? "  " : "", p->code != 0 ? pst_err_name(p->code) : "");
+    }
 }
 
 static int topics_describe(void *arg)
@@ -151,8 +166,10 @@ static int topics_describe(void *arg)
         if (found->topics[i].code != 0) {
             cli_complain_code(&topics->cli, found->topics[i].code, NULL, "%s", found->topics[i].name);
             code = CLI_FAILED;
+        } else if (topics->cli.json) {
+            print_topic_json(&found->topics[i]);
         } else {
-            print_topic(&found->topics[i], topics->cli.json);
+            print_topic(&found->topics[i]);
         }
     }
     pst_result_free(found);

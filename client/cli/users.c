@@ -1,5 +1,6 @@
 /* penstock users: who can log in with a password. */
 #include "client/cli/cli.h"
+#include "client/cli/json_line.h"
 
 #include "client/cli/offline_user.h"
 #include "client/cli/password.h"
@@ -220,22 +221,33 @@ static int delete_users(void *arg)
     return code;
 }
 
+static void print_user_json(const struct pst_user *user)
+{
+    struct buf *json = json_line_begin();
+
+    json_put_text(json, "user", str_of(user->name));
+    json_open(json, "mechanisms", '[');
+    for (size_t i = 0; i < user->credential_count; i++) {
+        json_open(json, NULL, '{');
+        json_put_text(json, "mechanism", str_of(pst_scram_name(user->credentials[i].mechanism)));
+        json_put_number(json, "iterations", user->credentials[i].iterations);
+        json_close(json, '}');
+    }
+    json_close(json, ']');
+    json_line_end(stdout);
+}
+
 static void print_user(const struct users *users, const struct pst_user *user)
 {
     if (users->cli.json) {
-        fputs("{\"user\":", stdout);
-        cli_json_text(stdout, user->name, strlen(user->name));
-        fputs(",\"mechanisms\":[", stdout);
-    } else {
-        printf("%s", user->name);
+        print_user_json(user);
+        return;
     }
-    for (size_t i = 0; i < user->credential_count && (users->cli.json || !users->cli.quiet); i++)
-        printf(users->cli.json ? "%s{\"mechanism\":\"%s\",\"iterations\":%d}" : "%s%s (%d)",
-               i > 0             ? users->cli.json ? "," : ", "
-               : users->cli.json ? ""
-                                 : "  ",
-               pst_scram_name(user->credentials[i].mechanism), user->credentials[i].iterations);
-    puts(users->cli.json ? "]}" : "");
+    printf("%s", user->name);
+    for (size_t i = 0; i < user->credential_count && !users->cli.quiet; i++)
+        printf("%s%s (%d)", i > 0 ? ", " : "  ", pst_scram_name(user->credentials[i].mechanism),
+               user->credentials[i].iterations);
+    putchar('\n');
 }
 
 static int list_users(void *arg)
