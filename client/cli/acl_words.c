@@ -1,5 +1,6 @@
 #include "client/cli/acls.h"
 #include "client/cli/json_line.h"
+#include "client/cli/print.h"
 
 #include "broker/net/peer.h"
 #include "common/str.h"
@@ -247,6 +248,12 @@ static void print_word(const char *word, FILE *out)
         fputs(word, out);
         return;
     }
+    if (!cli_is_printable(str_of(word))) {
+        fputs("$'", out);
+        cli_print_escaped(out, str_of(word), "\\'");
+        fputc('\'', out);
+        return;
+    }
     fputc('\'', out);
     for (; *word != '\0'; word++)
         fputs(*word == '\'' ? "'\\''" : (char[]){*word, '\0'}, out);
@@ -278,7 +285,7 @@ void acl_words_print(const struct pst_acl *acl, FILE *out)
     if (acl->pattern == PST_ACL_PREFIXED)
         fputs(" --prefix", out);
     if (strcmp(acl->host, "*") != 0)
-        fprintf(out, " --host %s", acl->host);
+        cli_printf(out, " --host %s", acl->host);
 }
 
 void acl_put_json(struct buf *json, const struct pst_acl *acl)

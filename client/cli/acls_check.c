@@ -1,6 +1,7 @@
 /* penstock acls check: asks the broker for its entries, and the broker's own code what they come to. */
 #include "client/cli/acls.h"
 #include "client/cli/json_line.h"
+#include "client/cli/print.h"
 
 #include "broker/security/acl_rules.h"
 #include "protocol/error_codes.h"
@@ -61,7 +62,7 @@ static void tell_judgement(const struct acls *acls, const char *name, const stru
         return;
     }
     if (acls->cli.argc > 5)
-        printf("%s: ", name);
+        cli_printf(stdout, "%s: ", name);
     fputs(answer, stdout);
     if (judgement->entry != NULL) {
         fputs(" by the entry: ", stdout);

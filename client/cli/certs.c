@@ -1,6 +1,7 @@
 /* penstock certs: an authority of one's own, and what brokers and clients need to talk encrypted. */
 #include "client/cli/cli.h"
 #include "client/cli/json_line.h"
+#include "client/cli/print.h"
 
 #include "client/cli/issuer.h"
 #include "client/cli/offline_user.h"
@@ -298,8 +299,8 @@ static void tell_made(const struct certs *certs, const char *name, const struct 
         json_line_end(stdout);
         return;
     }
-    printf("created %s, good until %s%s%s\n", path, date, hosts == NULL ? "" : ", for ",
-           hosts == NULL ? "" : hosts);
+    cli_printf(stdout, "created %s, good until %s%s%s\n", path, date, hosts == NULL ? "" : ", for ",
+               hosts == NULL ? "" : hosts);
 }
 
 static bool complain_issuer(const struct certs *certs, const char *name)
@@ -435,7 +436,7 @@ static bool make_user(const struct certs *certs)
     if (made && certs->cli.json)
         cli_tell_done(&certs->cli, "created", "user", certs->user);
     else if (made && !certs->cli.quiet)
-        printf("created %s, the login of %s\n", path, certs->user);
+        cli_printf(stdout, "created %s, the login of %s\n", path, certs->user);
     return made;
 }
 

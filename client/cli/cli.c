@@ -1,5 +1,6 @@
 #include "client/cli/cli.h"
 #include "client/cli/json_line.h"
+#include "client/cli/print.h"
 
 #include "common/json.h"
 #include "common/str.h"
@@ -16,7 +17,7 @@ void cli_complain(const struct cli *cli, const char *format, ...)
 
     fprintf(stderr, "penstock %s: ", cli->command);
     va_start(arguments, format);
-    vfprintf(stderr, format, arguments);
+    cli_vprintf(stderr, format, arguments);
     va_end(arguments);
     fputc('\n', stderr);
 }
@@ -59,10 +60,10 @@ void cli_complain_code(const struct cli *cli, pst_err_t code, const char *text, 
 
     fprintf(stderr, "penstock %s: ", cli->command);
     va_start(arguments, format);
-    vfprintf(stderr, format, arguments);
+    cli_vprintf(stderr, format, arguments);
     va_end(arguments);
-    fprintf(stderr, ": %s (%s)\n%s", text != NULL ? text : pst_err_text(code), pst_err_name(code),
-            advice_for(code));
+    cli_printf(stderr, ": %s (%s)\n", text != NULL ? text : pst_err_text(code), pst_err_name(code));
+    fputs(advice_for(code), stderr);
 }
 
 void cli_complain_error(const struct cli *cli, const char *what, const struct pst_error *error)
@@ -76,7 +77,7 @@ int cli_usage(const struct cli *cli, const char *format, ...)
 
     fprintf(stderr, "penstock %s: ", cli->command);
     va_start(arguments, format);
-    vfprintf(stderr, format, arguments);
+    cli_vprintf(stderr, format, arguments);
     va_end(arguments);
     fprintf(stderr, "\nSee penstock %s --help.\n", cli->command);
     return CLI_USAGE;
@@ -126,7 +127,7 @@ void cli_tell_done(const struct cli *cli, const char *done, const char *kind, co
         json_put_text(json, "outcome", str_of(done));
         json_line_end(stdout);
     } else {
-        printf("%s %s\n", done, name);
+        cli_printf(stdout, "%s %s\n", done, name);
     }
 }
 

@@ -103,7 +103,7 @@ void cli_disconnect(struct cli *cli);
 /* Disconnects and frees. */
 void cli_end(struct cli *cli);
 
-/* "penstock COMMAND: …" on stderr. */
+/* "penstock COMMAND: …" on stderr: one line, with control characters escaped. */
 void cli_complain(const struct cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* A hint for a person at a terminal: not printed with -q or -J. */
 void cli_remark(const struct cli *cli, const char *text);

@@ -2,6 +2,7 @@
 #include "client/cli/cli.h"
 #include "client/cli/cluster_status.h"
 #include "client/cli/json_line.h"
+#include "client/cli/print.h"
 #include "client/cli/promote.h"
 
 #include <string.h>
@@ -42,7 +43,8 @@ static int ping(void *arg)
         json_put_fixed(json, "round_trip_ms", (double)versions->round_trip_us / 1000, 3);
         json_line_end(stdout);
     } else if (!cli->quiet) {
-        printf("%s answered after %.3f ms\n", versions->address, (double)versions->round_trip_us / 1000);
+        cli_printf(stdout, "%s answered after %.3f ms\n", versions->address,
+                   (double)versions->round_trip_us / 1000);
     }
     pst_result_free(versions);
     return CLI_OK;
@@ -73,7 +75,7 @@ static int api_versions(void *arg)
             json_put_number(json, "max", api->version_max);
             json_line_end(stdout);
         } else {
-            printf("%3d  %-32s %d-%d\n", api->key, name, api->version_min, api->version_max);
+            cli_printf(stdout, "%3d  %-32s %d-%d\n", api->key, name, api->version_min, api->version_max);
         }
     }
     pst_result_free(versions);
@@ -93,8 +95,8 @@ static int cluster_describe(void *arg)
         return CLI_FAILED;
     }
     if (!cli->json)
-        printf("cluster %s  controller %d\n", cluster->cluster_id != NULL ? cluster->cluster_id : "-",
-               cluster->controller);
+        cli_printf(stdout, "cluster %s  controller %d\n",
+                   cluster->cluster_id != NULL ? cluster->cluster_id : "-", cluster->controller);
     for (size_t i = 0; i < cluster->broker_count; i++) {
         const struct pst_broker_info *broker = &cluster->brokers[i];
 
@@ -106,7 +108,7 @@ static int cluster_describe(void *arg)
             json_put_number(json, "port", broker->port);
             json_line_end(stdout);
         } else {
-            printf("broker %d  %s:%d\n", broker->id, broker->host, broker->port);
+            cli_printf(stdout, "broker %d  %s:%d\n", broker->id, broker->host, broker->port);
         }
     }
     pst_result_free(cluster);

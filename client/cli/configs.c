@@ -1,6 +1,7 @@
 /* penstock configs: describe and alter the settings of topics and brokers. */
 #include "client/cli/cli.h"
 #include "client/cli/json_line.h"
+#include "client/cli/print.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -52,10 +53,10 @@ static void print_value(const struct configs *configs, const struct pst_config_v
         json_line_end(stdout);
         return;
     }
-    printf("%s=%s  (%s%s)\n", value->name, value->value != NULL ? value->value : "",
-           pst_config_source_name(value->source), value->read_only ? ", read-only" : "");
+    cli_printf(stdout, "%s=%s  (%s%s)\n", value->name, value->value != NULL ? value->value : "",
+               pst_config_source_name(value->source), value->read_only ? ", read-only" : "");
     if (configs->docs && value->doc != NULL)
-        printf("    %s\n", value->doc);
+        cli_printf(stdout, "    %s\n", value->doc);
 }
 
 static bool is_named(const struct configs *configs, const char *name)

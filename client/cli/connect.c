@@ -133,14 +133,14 @@ bool cli_connect(struct cli *cli)
     stop_watcher(cli);
     if (pst_client_trouble(cli->client, &trouble) != 0)
         error = trouble;
+    cli_complain(cli, "%s", error.text);
     if (is_refusal(error.code))
-        cli_complain(cli, "%s\npenstock doctor, with the same settings, says more.", error.text);
+        fputs("penstock doctor, with the same settings, says more.\n", stderr);
     else
-        cli_complain(
-            cli,
-            "%s\nNo broker answers at %s.  Is it running?  -b HOST:PORT or PENSTOCK_BROKER names another; "
-            "penstock doctor looks into it.",
-            error.text, pst_config_get(cli->config, "bootstrap.servers"));
+        fprintf(stderr,
+                "No broker answers at %s.  Is it running?  -b HOST:PORT or PENSTOCK_BROKER names another; "
+                "penstock doctor looks into it.\n",
+                pst_config_get(cli->config, "bootstrap.servers"));
     return false;
 }
 

@@ -1,5 +1,6 @@
 /* penstock consume as a member of a group. */
 #include "client/cli/consume.h"
+#include "client/cli/print.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -9,9 +10,9 @@ static void tell_rebalance(const struct consume *consume, const char *event,
 {
     if (consume->cli.quiet || !isatty(STDERR_FILENO))
         return;
-    fprintf(stderr, "penstock consume: group %s: %s", consume->group, event);
+    cli_printf(stderr, "penstock consume: group %s: %s", consume->group, event);
     for (size_t i = 0; i < count; i++)
-        fprintf(stderr, "%s %s %d", i > 0 ? "," : "", partitions[i].topic, partitions[i].partition);
+        cli_printf(stderr, "%s %s %d", i > 0 ? "," : "", partitions[i].topic, partitions[i].partition);
     fputs(count == 0 ? " nothing\n" : "\n", stderr);
 }
 

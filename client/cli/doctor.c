@@ -1,6 +1,7 @@
 /* penstock doctor: the way of a client to its broker, step by step, and what stands in it. */
 #include "client/cli/cli.h"
 #include "client/cli/json_line.h"
+#include "client/cli/print.h"
 
 #include "client/cli/port.h"
 #include "client/link/address.h"
@@ -68,7 +69,7 @@ static void tell_step(struct doctor *doctor, bool good, const char *step, const 
         json_put_text(json, "text", str_of(text));
         json_line_end(stdout);
     } else {
-        printf("%-7s%-12s %s\n", good ? "ok" : "FAILED", step, text);
+        cli_printf(stdout, "%-7s%-12s %s\n", good ? "ok" : "FAILED", step, text);
     }
     fflush(stdout); /* the next step may take its time */
 }

@@ -1,6 +1,7 @@
 /* penstock du: the space topics take, asked of a broker or counted in its directories. */
 #include "client/cli/du.h"
 #include "client/cli/json_line.h"
+#include "client/cli/print.h"
 
 #include "common/hashmap.h"
 #include "common/str.h"
@@ -259,7 +260,7 @@ static void print_du_row(const struct du *du, const struct row *row)
         return;
     }
     du_print_size(du->whole_bytes, row->bytes);
-    printf("  %s", row->name);
+    cli_printf(stdout, "  %s", row->name);
     if (row->partitions > 1)
         printf("  (%llu partitions)", (unsigned long long)row->partitions);
     if (row->mapped > 0)

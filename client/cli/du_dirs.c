@@ -1,6 +1,7 @@
 /* penstock du -l: the log directories of the brokers. */
 #include "client/cli/du.h"
 #include "client/cli/json_line.h"
+#include "client/cli/print.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -27,8 +28,8 @@ static void print_dir(const struct pst_log_dir *dir, bool cordoned, int64_t byte
         fputs("  free ", stdout);
         du_print_size(whole_bytes, (uint64_t)dir->usable_bytes);
     }
-    printf("  broker %" PRId32 " %s  (%zu partitions)%s\n", dir->broker, dir->path, dir->replica_count,
-           cordoned ? "  cordoned" : "");
+    cli_printf(stdout, "  broker %" PRId32 " %s  (%zu partitions)%s\n", dir->broker, dir->path,
+               dir->replica_count, cordoned ? "  cordoned" : "");
 }
 
 int du_show_dirs(struct cli *cli, bool whole_bytes)

@@ -1,6 +1,7 @@
 /* penstock dump: segments, indexes, snapshots, checkpoints, as text or JSON. */
 #include "client/cli/dump.h"
 #include "client/cli/json_line.h"
+#include "client/cli/print.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -46,9 +47,9 @@ void dump_problem(struct dump *dump, int64_t position, const char *format, ...)
 
     fflush(stdout);
     cli_progress_end(&dump->progress);
-    fprintf(stderr, "penstock dump: %s: at byte %lld: ", dump->path, (long long)position);
+    cli_printf(stderr, "penstock dump: %s: at byte %lld: ", dump->path, (long long)position);
     va_start(arguments, format);
-    vfprintf(stderr, format, arguments);
+    cli_vprintf(stderr, format, arguments);
     va_end(arguments);
     fputc('\n', stderr);
     dump->problem_count++;
@@ -95,7 +96,7 @@ static void print_file(const struct dump *dump, const struct stat *info)
         json_put_number(json, "size", info->st_size);
         json_line_end(stdout);
     } else {
-        printf("== %s  %lld bytes\n", dump->path, (long long)info->st_size);
+        cli_printf(stdout, "== %s  %lld bytes\n", dump->path, (long long)info->st_size);
     }
 }
 

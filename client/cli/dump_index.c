@@ -1,6 +1,7 @@
 /* The fixed-size entries: offset index, time index, aborted transactions; producer snapshots; text files. */
 #include "client/cli/dump.h"
 #include "client/cli/json_line.h"
+#include "client/cli/print.h"
 
 #include "common/arena.h"
 #include "common/crc32c.h"
@@ -217,7 +218,7 @@ bool dump_text(struct dump *dump, FILE *file)
             json_put_text(json_line_begin(), "line", str_of(line));
             json_line_end(stdout);
         } else {
-            puts(line);
+            cli_printf(stdout, "%s\n", line);
         }
     }
     return true;

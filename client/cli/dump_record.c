@@ -2,12 +2,12 @@
  * The functions write to `json`, or print text if that is NULL. */
 #include "client/cli/dump.h"
 #include "client/cli/json_line.h"
+#include "client/cli/print.h"
 
 #include "common/arena.h"
 #include "common/repeated.h"
 #include "protocol/schemas.h"
 
-#include <ctype.h>
 #include <string.h>
 
 #define DECODED_BYTES_MAX ((size_t)64 << 20)
@@ -16,20 +16,7 @@
 
 static void print_record_text(struct str text)
 {
-    if (text.at == NULL) {
-        fputs("null", stdout);
-        return;
-    }
-    for (size_t i = 0; i < text.length; i++) {
-        unsigned char c = (unsigned char)text.at[i];
-
-        if (c == '\\')
-            fputs("\\\\", stdout);
-        else if (isprint(c) || c >= 0x80)
-            putchar(c);
-        else
-            printf("\\x%02x", c);
-    }
+    cli_print_escaped(stdout, text.at == NULL ? STR_LITERAL("null") : text, "\\");
 }
 
 static void print_part(struct buf *json, const char *name, struct str text)
@@ -213,7 +200,8 @@ static bool print_decoded(struct buf *json, const char *name, const struct messa
         buf_append_str(json, buf_view(&text));
         json_close(json, '}');
     } else if (decoded) {
-        printf("  %s v%d %.*s", message_name(schema), version, (int)text.length, (const char *)text.at);
+        cli_printf(stdout, "  %s v%d %.*s", message_name(schema), version, (int)text.length,
+                   (const char *)text.at);
     }
     buf_free(&text);
     arena_free(arena);

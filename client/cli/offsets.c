@@ -2,6 +2,7 @@
  * from the front. */
 #include "client/cli/cli.h"
 #include "client/cli/json_line.h"
+#include "client/cli/print.h"
 #include "client/cli/when.h"
 
 #include <inttypes.h>
@@ -54,8 +55,8 @@ static void print_bounds(const struct offsets *offsets, const struct pst_offset_
         json_put_number(json, "end", high->offset);
         json_line_end(stdout);
     } else {
-        printf("%s %d  start %" PRId64 "  end %" PRId64 "  records %" PRId64 "\n", low->topic, low->partition,
-               low->offset, high->offset, high->offset - low->offset);
+        cli_printf(stdout, "%s %d  start %" PRId64 "  end %" PRId64 "  records %" PRId64 "\n", low->topic,
+                   low->partition, low->offset, high->offset, high->offset - low->offset);
     }
 }
 
@@ -70,8 +71,8 @@ static void print_time(const struct offsets *offsets, const struct pst_offset_qu
         json_put_number(json, "timestamp", found->record_timestamp_ms);
         json_line_end(stdout);
     } else {
-        printf("%s %d  offset %" PRId64 "  timestamp %" PRId64 "\n", found->topic, found->partition,
-               found->offset, found->record_timestamp_ms);
+        cli_printf(stdout, "%s %d  offset %" PRId64 "  timestamp %" PRId64 "\n", found->topic,
+                   found->partition, found->offset, found->record_timestamp_ms);
     }
 }
 
@@ -198,8 +199,8 @@ static int delete_records(void *arg)
         json_put_number(json, "start", deletion.low_watermark);
         json_line_end(stdout);
     } else if (!offsets->cli.quiet)
-        printf("%s %d now starts at %" PRId64 "\n", deletion.topic, deletion.partition,
-               deletion.low_watermark);
+        cli_printf(stdout, "%s %d now starts at %" PRId64 "\n", deletion.topic, deletion.partition,
+                   deletion.low_watermark);
     return CLI_OK;
 }
 

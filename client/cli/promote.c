@@ -1,5 +1,6 @@
 #include "client/cli/promote.h"
 #include "client/cli/json_line.h"
+#include "client/cli/print.h"
 
 #include "broker/log/checkpoint.h"
 #include "broker/log/log_dir.h"
@@ -147,10 +148,10 @@ static void tell_steps(const struct promotion *promotion, bool dry_run)
     const struct meta_properties *meta = log_dir_meta(promotion->dir);
     const char *controllers = promotion->controllers != NULL ? promotion->controllers : "HOST:PORT,...";
 
-    printf("%s %s: %zu topics with %zu partitions, users, permissions, quotas and settings\n",
-           dry_run ? "would write" : "wrote", promotion->file, metadata_topic_count(promotion->image),
-           metadata_partition_total(promotion->image));
-    printf("%s %s to %s\n", dry_run ? "would move" : "moved", promotion->log, promotion->kept);
+    cli_printf(stdout, "%s %s: %zu topics with %zu partitions, users, permissions, quotas and settings\n",
+               dry_run ? "would write" : "wrote", promotion->file, metadata_topic_count(promotion->image),
+               metadata_partition_total(promotion->image));
+    cli_printf(stdout, "%s %s to %s\n", dry_run ? "would move" : "moved", promotion->log, promotion->kept);
     printf("\nThen:\n"
            "1. On each controller, whose node.id must not be %d and whose metadata directory is empty:\n"
            "     kafka-storage.sh format --cluster-id %s --config controller.properties\n"

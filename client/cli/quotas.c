@@ -1,6 +1,7 @@
 /* penstock quotas: how much clients may use up. */
 #include "client/cli/cli.h"
 #include "client/cli/json_line.h"
+#include "client/cli/print.h"
 
 #include "common/str.h"
 
@@ -98,7 +99,7 @@ static void print_entity(const struct pst_quota_entity *entity)
 
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
         if (parts[i][1] != NULL) {
-            printf("%s%s %s", between, parts[i][0], parts[i][1]);
+            cli_printf(stdout, "%s%s %s", between, parts[i][0], parts[i][1]);
             between = ", ";
         }
     }
@@ -122,7 +123,7 @@ static void print_quotas(const struct pst_quota_entry *entry)
     print_entity(&entry->entity);
     putchar(' ');
     for (size_t i = 0; i < entry->quota_count; i++)
-        printf(" %s=%.15g", entry->quotas[i].key, entry->quotas[i].value);
+        cli_printf(stdout, " %s=%.15g", entry->quotas[i].key, entry->quotas[i].value);
     putchar('\n');
 }
 

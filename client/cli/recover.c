@@ -5,6 +5,7 @@
  * lands in the scratch directory.  So this says what a start does. */
 #include "client/cli/cli.h"
 #include "client/cli/json_line.h"
+#include "client/cli/print.h"
 
 #include "broker/log/checkpoint.h"
 #include "broker/log/log.h"
@@ -387,11 +388,11 @@ static void print_json(const char *name, const char *outcome, const char *reason
 static void print_notes(const struct recover *recover, const char *name, const char *reason)
 {
     if (reason != NULL)
-        printf("%s: refuse: %s\n", name, reason);
+        cli_printf(stdout, "%s: refuse: %s\n", name, reason);
     for (unsigned i = 0; i < notes.count && reason == NULL; i++)
-        printf("%s: %s\n", name, notes.lines[i]);
+        cli_printf(stdout, "%s: %s\n", name, notes.lines[i]);
     if (notes.count == 0 && reason == NULL && !recover->cli.quiet)
-        printf("%s: as it is\n", name);
+        cli_printf(stdout, "%s: as it is\n", name);
 }
 
 /* Texts of the recovery name files of the picture. */
@@ -505,7 +506,7 @@ static bool look_at_all(struct recover *recover, struct dirent **names, int coun
             recover->bytes_total += bytes_to_recover(recover->directory, names[i]->d_name);
     for (int i = 0; i < count; i++) {
         if (path_ends_with(names[i]->d_name, "-delete") && !recover->cli.json)
-            printf("%s: remove, it is deleted\n", names[i]->d_name);
+            cli_printf(stdout, "%s: remove, it is deleted\n", names[i]->d_name);
         if (!log_dir_name_parse(str_of(names[i]->d_name), &topic, &partition))
             continue;
         looked = look_at(recover, names[i]->d_name, topic, partition) && looked;

@@ -1,6 +1,7 @@
 /* penstock topics: list, describe, create, delete, partitions. */
 #include "client/cli/cli.h"
 #include "client/cli/json_line.h"
+#include "client/cli/print.h"
 
 #include "protocol/error_codes.h"
 
@@ -89,7 +90,7 @@ static int topics_list(void *arg)
             json_put_bool(json, "internal", topic->internal);
             json_line_end(stdout);
         } else {
-            printf("%s\n", topic->name);
+            cli_printf(stdout, "%s\n", topic->name);
         }
     }
     pst_result_free(found);
@@ -136,8 +137,8 @@ static void print_nodes(const char *name, const int32_t *nodes, size_t count)
 
 static void print_topic(const struct pst_topic_info *topic)
 {
-    printf("%s  %zu partition%s%s\n", topic->name, topic->partition_count,
-           topic->partition_count == 1 ? "" : "s", topic->internal ? ", internal" : "");
+    cli_printf(stdout, "%s  %zu partition%s%s\n", topic->name, topic->partition_count,
+               topic->partition_count == 1 ? "" : "s", topic->internal ? ", internal" : "");
     for (size_t i = 0; i < topic->partition_count; i++) {
         const struct pst_partition_info *p = &topic->partitions[i];
 

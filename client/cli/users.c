@@ -1,6 +1,7 @@
 /* penstock users: who can log in with a password. */
 #include "client/cli/cli.h"
 #include "client/cli/json_line.h"
+#include "client/cli/print.h"
 
 #include "client/cli/offline_user.h"
 #include "client/cli/password.h"
@@ -243,7 +244,7 @@ static void print_user(const struct users *users, const struct pst_user *user)
         print_user_json(user);
         return;
     }
-    printf("%s", user->name);
+    cli_printf(stdout, "%s", user->name);
     for (size_t i = 0; i < user->credential_count && !users->cli.quiet; i++)
         printf("%s%s (%d)", i > 0 ? ", " : "  ", pst_scram_name(user->credentials[i].mechanism),
                user->credentials[i].iterations);
