@@ -319,12 +319,14 @@ lint-quick: conf/penstock.properties.check
 	tests/lint/names.py
 
 .PHONY: conf/penstock.properties.check
-conf/penstock.properties.check: $(BUILD)/penstockd
+conf/penstock.properties.check: $(BUILD)/penstockd $(BUILD)/penstock
+	@conf/man/reference.py --check $(BUILD)
 	@$(BUILD)/penstockd --sample-config | cmp - conf/penstock.properties || \
 	    { echo "conf/penstock.properties is not what options.def says: make conf"; exit 1; }
 
 .PHONY: conf
-conf: $(BUILD)/penstockd ## write conf/penstock.properties anew from options.def
+conf: $(BUILD)/penstockd $(BUILD)/penstock ## regenerate conf/penstock.properties and the references of options and commands
+	conf/man/reference.py $(BUILD)
 	$(BUILD)/penstockd --sample-config > conf/penstock.properties
 
 lint: lint-quick generated ## layers, headers that compile alone, clang-format, cppcheck, shellcheck, ruff
