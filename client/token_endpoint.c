@@ -167,20 +167,20 @@ static void forget_token(struct endpoint *endpoint)
 
 static enum pst_status ask_endpoint(struct endpoint *endpoint, struct buf *reason)
 {
-    struct http_post post = {.url = &endpoint->url,
-                             .tls = endpoint->tls,
-                             .headers = (const char *)endpoint->headers.at,
-                             .body = buf_view(&endpoint->body),
-                             .timeout_ms = endpoint->timeout_ms};
+    struct http_client_request post = {.url = &endpoint->url,
+                                       .tls = endpoint->tls,
+                                       .headers = (const char *)endpoint->headers.at,
+                                       .body = buf_view(&endpoint->body),
+                                       .timeout_ms = endpoint->timeout_ms};
     enum pst_status status;
     struct buf body, why;
-    int code = 0;
+    struct http_client_response response;
 
-    buf_init(&body, HTTP_ANSWER_BYTES_MAX);
+    buf_init(&body, HTTP_RESPONSE_BYTES_MAX);
     buf_init(&why, HEADERS_BYTES_MAX);
-    status = http_post(&post, &code, &body, &why);
+    status = http_client_send(&post, &response, &body, &why);
     if (status == PST_OK)
-        status = judge_answer(endpoint, code, &body, reason);
+        status = judge_answer(endpoint, response.code, &body, reason);
     else
         buf_printf(reason, "%s: %.*s", endpoint->url.authority, STR_FORMAT(buf_view(&why)));
     if (body.at != NULL)
@@ -231,7 +231,7 @@ enum pst_status token_endpoint(const struct token_endpoint_settings *settings, s
     endpoint->tls = settings->tls == NULL ? NULL : tls_context_ref(settings->tls);
     buf_init(&endpoint->headers, HEADERS_BYTES_MAX);
     buf_init(&endpoint->body, HEADERS_BYTES_MAX);
-    buf_init(&endpoint->token, HTTP_ANSWER_BYTES_MAX);
+    buf_init(&endpoint->token, HTTP_RESPONSE_BYTES_MAX);
     if (http_url_parse(settings->url, &endpoint->url))
         status = write_request(endpoint, settings);
     if (status == PST_OK)

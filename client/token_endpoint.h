@@ -2,8 +2,8 @@
 #ifndef PENSTOCK_CLIENT_TOKEN_ENDPOINT_H
 #define PENSTOCK_CLIENT_TOKEN_ENDPOINT_H
 
-#include "client/http_post.h"
 #include "client/link/signin.h"
+#include "common/http_client.h"
 
 struct token_endpoint_settings { /* copied */
     const char *url;

@@ -208,9 +208,6 @@ enum pst_status jwks_parse(struct str text, struct jwks **ret, struct buf *reaso
         buf_printf(reason, "no set of keys (%s)",
                    reader.problem == NULL ? "\"keys\" is missing" : reader.problem);
         status = PST_INVALID;
-    } else if (keys->count == 0) {
-        buf_append_text(reason, "none of its keys can be used: RSA of 2048 bits or more, or EC");
-        status = PST_INVALID;
     }
 
 end:
@@ -222,6 +219,11 @@ end:
     else
         jwks_unref(keys);
     return status;
+}
+
+size_t jwks_count(const struct jwks *keys)
+{
+    return keys->count;
 }
 
 struct jwks *jwks_ref(struct jwks *keys)

@@ -15,6 +15,7 @@ struct jwks;
 /* Keys that could never check a token (other kinds, other uses, too short) are passed over.  The text is
  * copied.  PST_INVALID: `reason` says what is wrong; PST_NOMEM. */
 MUST_CHECK enum pst_status jwks_parse(struct str text, struct jwks **ret, struct buf *reason);
+size_t jwks_count(const struct jwks *keys); /* may be 0 */
 struct jwks *jwks_ref(struct jwks *keys);
 void jwks_unref(struct jwks *keys); /* NULL is fine */
 

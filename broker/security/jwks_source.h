@@ -1,5 +1,5 @@
-/* Where the keys are that tokens are signed with: in a file, which is read once, or behind a URL, which a
- * thread of its own asks again and again.
+/* The current keys for signed tokens.  A thread reads them again and again: a file every second, a URL at the
+ * refresh interval.  A key that has left the set is no longer trusted.
  *
  * Threads: _new, _start, _free: the one that starts and stops the broker; the rest: any, and nothing waits
  * for the network. */
@@ -28,7 +28,9 @@ MUST_CHECK enum pst_status jwks_source_new(const struct jwks_source_settings *se
 MUST_CHECK enum pst_status jwks_source_start(struct jwks_source *source, struct buf *reason);
 void jwks_source_free(struct jwks_source *source); /* NULL is fine */
 
-/* The newest ones, referenced. */
+/* For messages: the URL without a password.  Valid as long as the source. */
+const char *jwks_source_url(const struct jwks_source *source);
+/* The newest keys, referenced; NULL: their file cannot be read. */
 struct jwks *jwks_source_keys(struct jwks_source *source);
 /* A token names a key that is not among them: they are fetched at once, but not for the same name within a
  * minute, and not more often than once a second. */

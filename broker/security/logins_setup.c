@@ -186,7 +186,7 @@ static enum pst_status setup_keys(struct login_setup *setup, struct jwks_source 
     buf_free(&reason);
     if (status != PST_OK)
         return status;
-    status = note_keys(setup, key, settings.url, *ret);
+    status = note_keys(setup, key, jwks_source_url(*ret), *ret);
     if (status != PST_OK)
         jwks_source_free(*ret);
     return status;

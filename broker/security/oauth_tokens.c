@@ -179,7 +179,7 @@ struct oauth_signed {
 static bool is_signed(const struct oauth_signed *tokens, const struct jwt *token)
 {
     struct jwks *keys = jwks_source_keys(tokens->keys);
-    enum jwks_verdict verdict = jwks_verify(keys, token);
+    enum jwks_verdict verdict = keys == NULL ? JWKS_UNKNOWN_KEY : jwks_verify(keys, token);
 
     jwks_unref(keys);
     if (verdict == JWKS_UNKNOWN_KEY)

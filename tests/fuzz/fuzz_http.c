@@ -14,18 +14,19 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     enum pst_status whole, status;
     struct token_answer token;
     struct buf body, early;
-    int code, early_code;
+    struct http_client_response response, early_response;
     char *text;
 
-    buf_init(&body, HTTP_ANSWER_BYTES_MAX);
-    buf_init(&early, HTTP_ANSWER_BYTES_MAX);
-    whole = http_answer_read(answer, true, &code, &body);
+    buf_init(&body, HTTP_RESPONSE_BYTES_MAX);
+    buf_init(&early, HTTP_RESPONSE_BYTES_MAX);
+    whole = http_response_read(answer, true, &response, &body);
     BUG_ON(whole == PST_AGAIN || body.length > size);
     for (size_t step = size / 8 + 1, length = 0; length < size; length += step) {
         part.length = length;
-        status = http_answer_read(part, false, &early_code, &early);
+        status = http_response_read(part, false, &early_response, &early);
         if (status == PST_OK) /* what follows does not change it */
-            BUG_ON(whole != PST_OK || early_code != code || !str_equal(buf_view(&early), buf_view(&body)));
+            BUG_ON(whole != PST_OK || early_response.code != response.code ||
+                   !str_equal(buf_view(&early), buf_view(&body)));
         BUG_ON(status != PST_OK && status != PST_AGAIN && whole == PST_OK);
     }
     if (whole == PST_OK) {

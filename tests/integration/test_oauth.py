@@ -16,8 +16,14 @@ for line in (VECTORS / "oauth-signed.jsonl").read_text().splitlines():
 class KeyServer(http.server.BaseHTTPRequestHandler):
     keys = KEYS[:1]
     asked = []
+    redirects = {"/a/first": "second", "/a/second": "/keys?all", "/loop": "/loop"}
 
     def do_GET(self):
+        if self.path in self.redirects:
+            self.send_response(302)
+            self.send_header("Location", self.redirects[self.path])
+            self.end_headers()
+            return
         self.asked.append(self.path)
         text = json.dumps({"keys": self.keys}).encode()
         self.send_response(200 if self.path == "/keys?all" else 404)
@@ -50,9 +56,9 @@ def settings(url, jaas=MODULE, **more):
         ["%s=%s" % (key.replace("_", "."), value) for key, value in more.items()]
 
 
-def log_in(token):
+def log_in(token, to=None):
     """The session's lifetime, or None when the token is refused."""
-    client = Client(broker.port_of("CLIENTS"))
+    client = Client((to or broker).port_of("CLIENTS"))
     assert ask(client, "SaslHandshake", 1, {"mechanism": "OAUTHBEARER"})["errorCode"] == 0
     answer = ask(client, "SaslAuthenticate", 1, {"authBytes": b"n,,\1auth=Bearer " + token.encode() + b"\1\1"})
     assert answer["errorCode"] == 0, answer
@@ -93,7 +99,8 @@ def keys_outlive_their_server():
 
 
 def a_start_needs_keys():
-    for url, why in ((url_of(server), "cannot connect"), ("http://127.0.0.1:%d/other" % other.server_port, "status 404")):
+    for url, why in ((url_of(server), "cannot connect"), ("http://127.0.0.1:%d/other" % other.server_port, "status 404"),
+                     ("http://127.0.0.1:%d/loop" % other.server_port, "too many redirects")):
         refused = Broker("refused", settings(url))
         try:
             refused.start()
@@ -120,6 +127,38 @@ def a_server_must_show_a_certificate_that_is_trusted():
     trusting = Broker("trusting", settings(url, MODULE + 'ssl.truststore.type="PEM" ssl.truststore.location="%s"' % certificate))
     trusting.start()
     trusting.stop()
+    KeyServer.redirects["/down"] = url_of(other)
+    downgraded = Broker("downgraded", settings(url.replace("/keys?all", "/down"), MODULE + 'ssl.truststore.location="%s"' % certificate))
+    try:
+        downgraded.start()
+    except AssertionError:
+        pass
+    assert "no https URL" in downgraded.text() and not downgraded.is_alive(), downgraded.text()
+
+
+def a_key_that_leaves_the_file_is_refused():
+    path = pathlib.Path(TMP, "keys.json")
+    path.write_text(json.dumps({"keys": KEYS[:1]}))
+    reader = Broker("file", settings(path.as_uri())).start()
+    assert log_in(TOKENS["RS256"], reader) and not log_in(TOKENS["ES256"], reader)
+    path.write_text(json.dumps({"keys": [key for key in KEYS if key["kty"] == "EC"]}))
+    wait_for(lambda: log_in(TOKENS["ES256"], reader), "the new key")
+    assert not log_in(TOKENS["RS256"], reader)
+    path.unlink()
+    wait_for(lambda: not log_in(TOKENS["ES256"], reader), "a refusal without the file")
+    path.write_text(json.dumps({"keys": KEYS}))
+    wait_for(lambda: log_in(TOKENS["RS256"], reader), "the repaired file")
+    reader.stop()
+
+
+def an_empty_set_behind_redirects_withdraws_every_key():
+    url = "http://me:s3cret@127.0.0.1:%d/a/first" % other.server_port
+    reader = Broker("empty", settings(url, sasl_oauthbearer_jwks_endpoint_refresh_ms=100)).start()
+    assert log_in(TOKENS["RS256"], reader)
+    KeyServer.keys = []
+    wait_for(lambda: not log_in(TOKENS["RS256"], reader), "a refusal of the withdrawn key")
+    reader.stop()
+    assert "s3cret" not in reader.text()
 
 
 def url_of(a_server):
@@ -131,5 +170,6 @@ other = serve_keys()
 broker = Broker(settings=settings(url_of(server)))
 broker.start()
 run(signed_tokens_let_their_users_in, a_new_key_is_fetched_when_a_token_names_it, keys_outlive_their_server,
-    a_start_needs_keys, a_server_must_show_a_certificate_that_is_trusted)
+    a_start_needs_keys, a_server_must_show_a_certificate_that_is_trusted, a_key_that_leaves_the_file_is_refused,
+    an_empty_set_behind_redirects_withdraws_every_key)
 broker.stop()

@@ -52,13 +52,13 @@ static void answers_are_read_in_every_form(void **state)
     (void)state;
     buf_init(&body, TEXT_BYTES);
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        int code = 0;
+        struct http_client_response response;
 
-        assert_int_equal(http_answer_read(str_of(rows[i].bytes), rows[i].ended, &code, &body),
+        assert_int_equal(http_response_read(str_of(rows[i].bytes), rows[i].ended, &response, &body),
                          rows[i].status);
         if (rows[i].status != PST_OK)
             continue;
-        assert_int_equal(code, rows[i].code);
+        assert_int_equal(response.code, rows[i].code);
         assert_true(str_equal_text(buf_view(&body), rows[i].body));
     }
     buf_free(&body);

@@ -176,7 +176,7 @@ static void a_set_of_keys_may_hold_others(void **state)
         {"{\"keys\":[%s,{\"kty\":\"oct\",\"k\":\"AAAA\"},{\"kty\":\"RSA\",\"n\":\"AQAB\",\"e\":\"AQAB\"}],"
          "\"x\":[{\"y\":[[]]}]}",
          PST_OK},
-        {"{\"keys\":[{\"kty\":\"oct\",\"k\":\"AAAA\"}]}", PST_INVALID},
+        {"{\"keys\":[{\"kty\":\"oct\",\"k\":\"AAAA\"}]}", PST_OK},
         {"{\"keys\":[%s,{\"kty\":\"RSA\"", PST_INVALID},
         {"{\"keys\":[%s]} x", PST_INVALID},
         {"{\"key\":[%s]}", PST_INVALID},

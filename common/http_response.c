@@ -1,9 +1,10 @@
-/* Reads what HTTP servers answer. */
-#include "client/http_post.h"
+/* Parses HTTP responses. */
+#include "common/http_client.h"
 
+#include <stdio.h>
 #include <strings.h>
 
-#define CHUNK_BYTES_MAX HTTP_ANSWER_BYTES_MAX
+#define CHUNK_BYTES_MAX HTTP_RESPONSE_BYTES_MAX
 
 /* Takes a line off; its end is \r\n or \n.  False: it has not come whole. */
 static bool take_http_line(struct str *rest, struct str *ret)
@@ -85,7 +86,8 @@ static bool read_status_line(struct str line, int *ret_code)
     return true;
 }
 
-enum pst_status http_answer_read(struct str bytes, bool ended, int *ret_code, struct buf *ret)
+enum pst_status http_response_read(struct str bytes, bool ended, struct http_client_response *response,
+                                   struct buf *ret)
 {
     struct str rest = bytes, line, value;
     enum pst_status status;
@@ -93,9 +95,10 @@ enum pst_status http_answer_read(struct str bytes, bool ended, int *ret_code, st
     bool chunked = false;
 
     buf_reset(ret);
+    response->location[0] = '\0';
     if (!take_http_line(&rest, &line))
         return ended ? PST_INVALID : PST_AGAIN;
-    if (!read_status_line(line, ret_code))
+    if (!read_status_line(line, &response->code))
         return PST_INVALID;
     do {
         if (!take_http_line(&rest, &line))
@@ -104,6 +107,8 @@ enum pst_status http_answer_read(struct str bytes, bool ended, int *ret_code, st
             return PST_INVALID;
         if (header_is(line, "Transfer-Encoding", &value))
             chunked = true;
+        if (header_is(line, "Location", &value) && value.length < sizeof response->location)
+            snprintf(response->location, sizeof response->location, "%.*s", STR_FORMAT(value));
     } while (line.length > 0);
     if (chunked) {
         status = read_chunks(rest, ret);

@@ -1,4 +1,4 @@
-#include "client/http_post.h"
+#include "common/http_client.h"
 
 #include "common/clock.h"
 
@@ -6,7 +6,9 @@
 #include <netdb.h>
 #include <openssl/crypto.h>
 #include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -20,9 +22,9 @@ bool http_url_parse(const char *text, struct http_url *ret)
     size_t host_length;
 
     *ret = (struct http_url){0};
-    if (strncmp(text, "https://", 8) == 0)
+    if (strncasecmp(text, "https://", 8) == 0)
         ret->encrypted = true;
-    else if (strncmp(text, "http://", 7) != 0)
+    else if (strncasecmp(text, "http://", 7) != 0)
         return false;
     host = text + (ret->encrypted ? 8 : 7);
     path = host + strcspn(host, "/?#");
@@ -50,6 +52,30 @@ bool http_url_parse(const char *text, struct http_url *ret)
            ret->port[0] != '\0' && ret->target != NULL;
 }
 
+bool http_url_resolve(const struct http_url *base, const char *location, struct http_url *ret)
+{
+    const char *scheme = base->encrypted ? "https" : "http";
+    size_t kept = strcspn(base->target, "?"); /* how much of the base's target comes before the location */
+    char *text;
+    int length;
+    bool parsed;
+
+    if (location[strcspn(location, ":/?#")] == ':')
+        return http_url_parse(location, ret);
+    while (location[0] != '?' && kept > 0 && (location[0] == '/' || base->target[kept - 1] != '/'))
+        kept--;
+    if (strncmp(location, "//", 2) == 0)
+        length = asprintf(&text, "%s:%s", scheme, location);
+    else
+        length = asprintf(&text, "%s://%s%.*s%s", scheme, base->authority, (int)kept, base->target, location);
+    *ret = (struct http_url){0};
+    if (length < 0)
+        return false;
+    parsed = http_url_parse(text, ret);
+    free(text);
+    return parsed;
+}
+
 void http_url_free(struct http_url *url)
 {
     free(url->authority);
@@ -64,16 +90,17 @@ void http_url_free(struct http_url *url)
 struct talk {
     struct transport transport;
     int64_t until_us;
+    int cancel_fd; /* -1: none */
     struct buf *reason;
 };
 
-/* PST_TIMEOUT: the time is up. */
+/* PST_TIMEOUT: the time is up, or the request was cancelled. */
 static enum pst_status await_socket(const struct talk *talk, int fd, short events)
 {
     int64_t left_us = talk->until_us - clock_monotonic_us(&real_clock);
-    struct pollfd socket = {.fd = fd, .events = events};
+    struct pollfd fds[] = {{.fd = fd, .events = events}, {.fd = talk->cancel_fd, .events = POLLIN}};
 
-    if (left_us <= 0 || poll(&socket, 1, (int)(left_us / 1000) + 1) == 0) {
+    if (left_us <= 0 || poll(fds, 2, (int)(left_us / 1000) + 1) == 0 || fds[1].revents != 0) {
         buf_append_text(talk->reason, "it does not answer in time");
         return PST_TIMEOUT;
     }
@@ -122,7 +149,7 @@ static enum pst_status connect_to_any(struct talk *talk, const struct http_url *
         if (connect_to(talk, at, ret_fd))
             status = PST_OK;
         else if (talk->reason->length == 0)
-            buf_append_text(talk->reason, strerror(errno));
+            buf_printf(talk->reason, "cannot connect: %s", strerror(errno));
     }
     freeaddrinfo(addresses);
     return status;
@@ -164,12 +191,13 @@ static enum pst_status send_text(struct talk *talk, struct str text)
     return PST_OK;
 }
 
-static enum pst_status receive_answer(struct talk *talk, int *ret_code, struct buf *ret)
+static enum pst_status receive_answer(struct talk *talk, struct http_client_response *response,
+                                      struct buf *ret)
 {
     enum pst_status status = PST_AGAIN;
     struct buf bytes;
 
-    buf_init(&bytes, HTTP_ANSWER_BYTES_MAX);
+    buf_init(&bytes, HTTP_RESPONSE_BYTES_MAX);
     while (status == PST_AGAIN) {
         uint8_t *to = buf_reserve(&bytes, READ_BYTES);
         ssize_t count = to == NULL ? -1 : transport_receive(&talk->transport, to, READ_BYTES);
@@ -179,7 +207,7 @@ static enum pst_status receive_answer(struct talk *talk, int *ret_code, struct b
             buf_append_text(talk->reason, "its answer is too long");
         } else if (count >= 0) {
             bytes.length += (size_t)count;
-            status = http_answer_read(buf_view(&bytes), count == 0, ret_code, ret);
+            status = http_response_read(buf_view(&bytes), count == 0, response, ret);
             if (status != PST_OK && status != PST_AGAIN)
                 buf_append_text(talk->reason, "its answer is not HTTP, or is cut short");
         } else if (errno == EAGAIN || errno == EINTR) {
@@ -195,39 +223,45 @@ static enum pst_status receive_answer(struct talk *talk, int *ret_code, struct b
     return status;
 }
 
-static enum pst_status converse(struct talk *talk, const struct http_post *post, int *ret_code,
-                                struct buf *ret)
+static enum pst_status converse(struct talk *talk, const struct http_client_request *request,
+                                struct http_client_response *response, struct buf *ret)
 {
     enum pst_status status = agree(talk);
-    struct buf request;
+    struct buf text;
 
     if (status != PST_OK)
         return status;
-    buf_init(&request, HTTP_ANSWER_BYTES_MAX);
-    buf_printf(&request, "POST %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\nContent-Length: %zu\r\n%s\r\n",
-               post->url->target, post->url->authority, post->body.length, post->headers);
-    buf_append_str(&request, post->body);
-    status = request.status;
+    buf_init(&text, HTTP_RESPONSE_BYTES_MAX);
+    buf_printf(&text, "%s %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n",
+               str_is_null(request->body) ? "GET" : "POST", request->url->target, request->url->authority);
+    if (!str_is_null(request->body))
+        buf_printf(&text, "Content-Length: %zu\r\n", request->body.length);
+    buf_printf(&text, "%s\r\n%.*s", request->headers, (int)request->body.length,
+               str_is_null(request->body) ? "" : request->body.at);
+    status = text.status;
     if (status == PST_OK)
-        status = send_text(talk, buf_view(&request));
-    OPENSSL_cleanse(request.at, request.length);
-    buf_free(&request);
-    return status == PST_OK ? receive_answer(talk, ret_code, ret) : status;
+        status = send_text(talk, buf_view(&text));
+    OPENSSL_cleanse(text.at, text.length);
+    buf_free(&text);
+    return status == PST_OK ? receive_answer(talk, response, ret) : status;
 }
 
-enum pst_status http_post(const struct http_post *post, int *ret_code, struct buf *ret, struct buf *reason)
+enum pst_status http_client_send(const struct http_client_request *request,
+                                 struct http_client_response *response, struct buf *ret, struct buf *reason)
 {
-    struct talk talk = {.until_us = clock_monotonic_us(&real_clock) + post->timeout_ms * 1000,
+    struct talk talk = {.until_us = clock_monotonic_us(&real_clock) + request->timeout_ms * 1000,
+                        .cancel_fd = request->cancel_fd == NULL ? -1 : *request->cancel_fd,
                         .reason = reason};
     enum pst_status status;
     int fd;
 
-    status = connect_to_any(&talk, post->url, &fd);
+    status = connect_to_any(&talk, request->url, &fd);
     if (status != PST_OK)
         return status;
-    talk.transport = post->url->encrypted ? transport_tls(tls_context_ref(post->tls), fd, post->url->host)
-                                          : transport_plain(fd);
-    status = converse(&talk, post, ret_code, ret);
+    talk.transport = request->url->encrypted
+                         ? transport_tls(tls_context_ref(request->tls), fd, request->url->host)
+                         : transport_plain(fd);
+    status = converse(&talk, request, response, ret);
     transport_close(&talk.transport);
     return status;
 }
