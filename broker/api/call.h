@@ -70,6 +70,7 @@ struct call {
     const struct api_row *row;
     struct str frame; /* the whole request; not with API_IN_PLACE */
     void *request;    /* the generated struct of the row's request schema */
+    void *state;      /* the handler's own, for steps that receive only the call; NULL at first */
     int16_t version;
     int32_t correlation_id;
     struct str client_id;       /* "" when null */

@@ -97,7 +97,7 @@ static void look_at_replicas(struct loop_timer *timer)
 
 static void cancel_deletion(struct call *call)
 {
-    struct deletion *deletion = call->request;
+    struct deletion *deletion = call->state;
 
     loop_timer_stop(call->loop, &deletion->timer);
     call_discard(call);
@@ -105,7 +105,7 @@ static void cancel_deletion(struct call *call)
 
 static void await_replicas(struct call *call)
 {
-    struct deletion *deletion = call->request;
+    struct deletion *deletion = call->state;
 
     loop_timer_init(&deletion->timer, look_at_replicas);
     call_set_cancel(call, cancel_deletion);
@@ -172,6 +172,6 @@ void api_handle_delete_records(struct call *call)
         return;
     }
     deletion->deadline_us = clock_monotonic_us(call->env->clock) + (int64_t)request->timeout_ms * 1000;
-    call->request = deletion;
+    call->state = deletion;
     call_on_loop(call, await_replicas);
 }

@@ -461,7 +461,7 @@ static struct fetch_answer answer_of(struct fetch_part *part)
 
 static void respond_fetch(struct call *call)
 {
-    struct fetch *fetch = call->request;
+    struct fetch *fetch = call->state;
     struct fetch_answer *answers = arena_array(call->arena, fetch->part_count, sizeof *answers);
     struct response_slice *slices = arena_array(call->arena, fetch->part_count, sizeof *slices);
     struct fetch_answer *answer = answers;
@@ -504,7 +504,7 @@ fail:
 /* The connection is gone. */
 static void cancel(struct call *call)
 {
-    struct fetch *fetch = call->request;
+    struct fetch *fetch = call->state;
 
     partition_reader_cancel(&fetch->reader);
 }
@@ -642,7 +642,7 @@ void api_handle_fetch(struct call *call)
         call_fail(call, "a fetch needs more memory than a request may take");
         return;
     }
-    call->request = fetch;
+    call->state = fetch;
     call_set_cancel(call, cancel);
     partition_reader_start(&fetch->reader);
 }

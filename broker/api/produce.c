@@ -158,7 +158,7 @@ void produce_append_delayed(struct produce *produce, struct produce_delayed *fir
 /* Thread: a worker.  The call is its alone: nothing of the connection overtakes it. */
 static void append_delayed(struct call *call)
 {
-    struct produce *produce = call->request;
+    struct produce *produce = call->state;
     struct produce_delayed *first = produce->delayed;
 
     produce->delayed = NULL;
@@ -168,7 +168,7 @@ static void append_delayed(struct call *call)
 
 static void append_moved(struct call *call)
 {
-    struct produce *produce = call->request;
+    struct produce *produce = call->state;
 
     produce->delayed = produce->moving;
     produce->moving = NULL;
@@ -177,7 +177,7 @@ static void append_moved(struct call *call)
 
 static void wait_for_move(struct call *call)
 {
-    const struct produce *produce = call->request;
+    const struct produce *produce = call->state;
 
     call_after_move(call, partition_ref(produce->moving->partition), append_moved);
 }
@@ -297,7 +297,7 @@ static bool has_error(const struct produce_response *response)
 
 static void finish_produce(struct call *call)
 {
-    struct produce *produce = call->request;
+    struct produce *produce = call->state;
     struct produce *next = produce->next;
 
     call->faultless = !has_error(&produce->response);
@@ -380,7 +380,7 @@ void api_handle_produce(struct call *call)
         call_fail(call, "out of memory");
         return;
     }
-    call->request = produce;
+    call->state = produce;
     produce->txn_id = request->transactional_id;
     for (int32_t i = 0; i < request->topic_data_count; i++) {
         if (!append_topic(produce, &request->topic_data[i], refusal, &produce->response.responses[i])) {

@@ -8,7 +8,7 @@ static void serve_next(struct call *call);
 /* The answer says that all partitions are there; others are served while they are made. */
 static void end_when_made(struct call *call)
 {
-    struct sliced *sliced = call->request;
+    struct sliced *sliced = call->state;
 
     if (call->env->making->ended < sliced->awaited)
         call_on_control(call, end_when_made);
@@ -41,7 +41,7 @@ static void slice_done(struct metadata_intent *intent)
 
 static void serve_next(struct call *call)
 {
-    struct sliced *sliced = call->request;
+    struct sliced *sliced = call->state;
     uint32_t left;
 
     sliced->from = sliced->to;
@@ -65,7 +65,7 @@ void sliced_begin(struct call *call, struct sliced *sliced)
     sliced->from = 0;
     sliced->to = 0;
     sliced->size = FIRST_SIZE;
-    call->request = sliced;
+    call->state = sliced;
     sliced->intent.done = check_done;
     if (sliced->check != NULL)
         sliced->check(call, sliced);

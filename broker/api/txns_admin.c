@@ -114,7 +114,7 @@ static void free_pattern(void *pattern)
 /* Thread: a worker, as patterns may take their time. */
 static void list_all(struct call *call)
 {
-    struct listing *listing = call->request;
+    struct listing *listing = call->state;
     struct list_transactions_response *response = &listing->response;
     size_t count = 0;
 
@@ -142,7 +142,7 @@ static void list_txns_end(struct call_series *series)
     struct listing *listing = series->response;
 
     listing->part_count = series->count;
-    series->call->request = listing;
+    series->call->state = listing;
     call_on_worker(series->call, list_all);
 }
 
