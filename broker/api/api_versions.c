@@ -1,9 +1,9 @@
 /* ApiVersions: the dispatch table, told to clients. */
 #include "broker/api/call.h"
 #include "broker/api/dispatch.h"
+#include "broker/api/forward.h"
 #include "broker/api/handlers.h"
 #include "broker/api/login.h"
-#include "broker/peers/peers.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -32,7 +32,7 @@ static bool fill_version_range(const struct call *call, const struct api_row *ro
 {
     *ret = (struct api_versions_response_api_version){row->key, row->version_min, row->version_max};
     if (call->env->peers != NULL && (row->flags & (API_FORWARDED | API_CHECKED)) != 0)
-        peers_limit_versions(call->env->peers, row->key, &ret->min_version, &ret->max_version);
+        forward_limit_versions(call->env->peers, row->key, &ret->min_version, &ret->max_version);
     return dispatch_is_served(row, call->env) && ret->min_version <= ret->max_version;
 }
 

@@ -267,6 +267,19 @@ static void leave_out(const describe_resource *resource, describe_result *result
         STR_LITERAL("The answer needs too much memory: ask for fewer resources at a time");
 }
 
+/* Version 0 has a flag instead of a source.  Its clients take every topic setting without the flag for an
+ * override, and write it back. */
+static void mark_defaults(describe_result *result)
+{
+    for (int32_t i = 0; i < result->configs_count; i++) {
+        config_entry *entry = &result->configs[i];
+
+        entry->is_default = result->resource_type == METADATA_RESOURCE_TOPIC
+                                ? entry->config_source != SOURCE_TOPIC
+                                : entry->config_source == SOURCE_DEFAULT;
+    }
+}
+
 void api_handle_describe_configs(struct call *call)
 {
     const struct describe_configs_request *request = call->request;
@@ -284,6 +297,8 @@ void api_handle_describe_configs(struct call *call)
     for (int32_t i = 0; i < request->resources_count; i++) {
         if (!describe_resource_configs(&sources, image, &request->resources[i], &response.results[i]))
             leave_out(&request->resources[i], &response.results[i]);
+        if (call->version == 0)
+            mark_defaults(&response.results[i]);
     }
     call_respond(call, &response);
     return;

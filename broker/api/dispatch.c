@@ -7,6 +7,7 @@
 #include "broker/api/produce_round.h"
 #include "broker/api/refusals.h"
 #include "broker/api/session.h"
+#include "broker/security/audit.h"
 #include "common/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
@@ -16,15 +17,17 @@
 
 #define NOTED_BYTES_MAX 256u
 
-/* Ranges: Kafka 4.1's minima, maxima at the level whose features we serve.  Produce starts at 0 although 0 to
- * 2 are refused, because old librdkafka turns compression off otherwise (KAFKA-18659). */
+/* A range starts where Kafka 3.9's does, except for Fetch, whose old versions need old message formats, and
+ * for the requests that only brokers sent in old versions.  It ends at the last version whose features are
+ * served. Produce starts at 0 although 0 to 2 are refused, because old librdkafka turns compression off
+ * otherwise (KAFKA-18659). */
 static const struct api_row rows[] = {
     {API_PRODUCE, 0, 12, API_ON_LOOP, API_IN_PLACE | API_OVERLAP, ACL_WRITE, ACL_TOPIC, api_handle_produce},
     {API_FETCH, 4, 18, API_ON_LOOP, 0, ACL_READ, ACL_TOPIC, api_handle_fetch},
-    {API_LIST_OFFSETS, 1, 11, API_ON_LOOP, 0, ACL_DESCRIBE, ACL_TOPIC, api_handle_list_offsets},
+    {API_LIST_OFFSETS, 0, 11, API_ON_LOOP, 0, ACL_DESCRIBE, ACL_TOPIC, api_handle_list_offsets},
     {API_METADATA, 0, 13, API_ON_LOOP, 0, ACL_DESCRIBE, ACL_TOPIC, api_handle_metadata},
-    {API_OFFSET_COMMIT, 2, 9, API_ON_LOOP, 0, ACL_READ, ACL_GROUP, api_handle_offset_commit},
-    {API_OFFSET_FETCH, 1, 9, API_ON_LOOP, 0, ACL_DESCRIBE, ACL_GROUP, api_handle_offset_fetch},
+    {API_OFFSET_COMMIT, 0, 9, API_ON_LOOP, 0, ACL_READ, ACL_GROUP, api_handle_offset_commit},
+    {API_OFFSET_FETCH, 0, 9, API_ON_LOOP, 0, ACL_DESCRIBE, ACL_GROUP, api_handle_offset_fetch},
     {API_FIND_COORDINATOR, 0, 6, API_ON_LOOP, 0, ACL_DESCRIBE, ACL_GROUP, api_handle_find_coordinator},
     {API_JOIN_GROUP, 0, 9, API_ON_LOOP, 0, ACL_READ, ACL_GROUP, api_handle_join_group},
     {API_HEARTBEAT, 0, 4, API_ON_LOOP, 0, ACL_READ, ACL_GROUP, api_handle_heartbeat},
@@ -35,9 +38,9 @@ static const struct api_row rows[] = {
      .instead = ACL_DESCRIBE},
     {API_SASL_HANDSHAKE, 0, 1, API_ON_LOOP, 0, ACL_NOTHING, ACL_CLUSTER, api_handle_sasl_handshake},
     {API_API_VERSIONS, 0, 4, API_ON_LOOP, 0, ACL_NOTHING, ACL_CLUSTER, api_handle_api_versions},
-    {API_CREATE_TOPICS, 2, 7, API_ON_CONTROL, API_FORWARDED, ACL_CREATE, ACL_TOPIC, api_handle_create_topics,
+    {API_CREATE_TOPICS, 0, 7, API_ON_CONTROL, API_FORWARDED, ACL_CREATE, ACL_TOPIC, api_handle_create_topics,
      .instead = ACL_CREATE},
-    {API_DELETE_TOPICS, 1, 6, API_ON_CONTROL, API_FORWARDED, ACL_DELETE, ACL_TOPIC, api_handle_delete_topics,
+    {API_DELETE_TOPICS, 0, 6, API_ON_CONTROL, API_FORWARDED, ACL_DELETE, ACL_TOPIC, api_handle_delete_topics,
      .instead = ACL_DELETE},
     {API_DELETE_RECORDS, 0, 2, API_ON_WORKER, 0, ACL_DELETE, ACL_TOPIC, api_handle_delete_records},
     {API_INIT_PRODUCER_ID, 0, 5, API_ON_LOOP, 0, ACL_WRITE, ACL_TXN_ID, api_handle_init_producer_id},
@@ -50,16 +53,16 @@ static const struct api_row rows[] = {
     {API_WRITE_TXN_MARKERS, 1, 2, API_ON_WORKER, 0, ACL_CLUSTER_ACTION, ACL_CLUSTER,
      api_handle_write_txn_markers, .instead = ACL_ALTER},
     {API_TXN_OFFSET_COMMIT, 0, 5, API_ON_LOOP, 0, ACL_WRITE, ACL_TXN_ID, api_handle_txn_offset_commit},
-    {API_DESCRIBE_ACLS, 1, 3, API_ON_LOOP, 0, ACL_DESCRIBE, ACL_CLUSTER, api_handle_describe_acls},
-    {API_CREATE_ACLS, 1, 3, API_ON_LOOP, API_FORWARDED, ACL_ALTER, ACL_CLUSTER, api_handle_create_acls},
-    {API_DELETE_ACLS, 1, 3, API_ON_LOOP, API_FORWARDED, ACL_ALTER, ACL_CLUSTER, api_handle_delete_acls},
-    {API_DESCRIBE_CONFIGS, 1, 4, API_ON_CONTROL, 0, ACL_DESCRIBE_CONFIGS, ACL_TOPIC,
+    {API_DESCRIBE_ACLS, 0, 3, API_ON_LOOP, 0, ACL_DESCRIBE, ACL_CLUSTER, api_handle_describe_acls},
+    {API_CREATE_ACLS, 0, 3, API_ON_LOOP, API_FORWARDED, ACL_ALTER, ACL_CLUSTER, api_handle_create_acls},
+    {API_DELETE_ACLS, 0, 3, API_ON_LOOP, API_FORWARDED, ACL_ALTER, ACL_CLUSTER, api_handle_delete_acls},
+    {API_DESCRIBE_CONFIGS, 0, 4, API_ON_CONTROL, 0, ACL_DESCRIBE_CONFIGS, ACL_TOPIC,
      api_handle_describe_configs},
     {API_ALTER_CONFIGS, 0, 2, API_ON_CONTROL, API_CHECKED, ACL_ALTER_CONFIGS, ACL_TOPIC,
      api_handle_alter_configs},
-    {API_ALTER_REPLICA_LOG_DIRS, 1, 2, API_ON_CONTROL, 0, ACL_ALTER, ACL_CLUSTER,
+    {API_ALTER_REPLICA_LOG_DIRS, 0, 2, API_ON_CONTROL, 0, ACL_ALTER, ACL_CLUSTER,
      api_handle_alter_replica_log_dirs},
-    {API_DESCRIBE_LOG_DIRS, 1, 5, API_ON_WORKER, 0, ACL_DESCRIBE, ACL_CLUSTER, api_handle_describe_log_dirs},
+    {API_DESCRIBE_LOG_DIRS, 0, 5, API_ON_WORKER, 0, ACL_DESCRIBE, ACL_CLUSTER, api_handle_describe_log_dirs},
     {API_SASL_AUTHENTICATE, 0, 2, API_ON_LOOP, 0, ACL_NOTHING, ACL_CLUSTER, api_handle_sasl_authenticate},
     {API_CREATE_PARTITIONS, 0, 3, API_ON_CONTROL, API_FORWARDED, ACL_ALTER, ACL_TOPIC,
      api_handle_create_partitions},
@@ -199,6 +202,35 @@ static enum frame_verdict refuse_frame(struct conn *conn, const char *why, int a
     return FRAME_CLOSE;
 }
 
+/* The row of Produce advertises more than its schema has. */
+static int16_t oldest_served_version(const struct api_row *row)
+{
+    int16_t oldest = message_version_min(api_find(row->key)->request);
+
+    return oldest > row->version_min ? oldest : row->version_min;
+}
+
+/* The client sees only a closed connection and reconnects at once: it gets one line a minute. */
+static enum frame_verdict refuse_version(const struct session *session, const struct api_row *row,
+                                         const struct request_header *header)
+{
+    uint64_t cause = (str_hash(str_of(conn_host(session->conn))) ^ str_hash(header->client_id) * 3) +
+                     ((uint64_t)row->key << 16 | (uint16_t)header->api_version);
+    struct audit_text client_id;
+    unsigned repeated;
+
+    if (audit_is_due(cause, 0, clock_monotonic_us(session->env->clock) / 1000000, &repeated))
+        LOG_WARN(
+            "api.version.unsupported",
+            "peer=%s client_id=\"%s\" api=%s version=%d supported=\"%d-%d\" repeated=%u reason=\"%s\"",
+            conn_peer(session->conn), audit_escape(header->client_id, &client_id), api_find(row->key)->name,
+            header->api_version, oldest_served_version(row), row->version_max, repeated,
+            header->api_version > row->version_max
+                ? "the client is too new: let it ask for the broker's versions, or configure an older one"
+                : "the client is too old: upgrade it, or configure it for Kafka 0.11 or later");
+    return FRAME_CLOSE;
+}
+
 /* Copies the frame, which the call may read later, into the arena; reader and header go on in the copy. */
 static bool keep_frame(struct call *call, struct str frame, struct wire_reader *reader,
                        struct request_header *header)
@@ -273,9 +305,10 @@ static enum frame_verdict on_frame(struct conn *conn, uint8_t *frame, size_t len
     row = dispatch_find(header.api_key);
     if (row == NULL || !dispatch_is_served(row, session->env))
         return refuse_frame(conn, "unknown api key", header.api_key, header.api_version);
-    known_version = header.api_version >= row->version_min && header.api_version <= row->version_max;
+    known_version =
+        header.api_version >= oldest_served_version(row) && header.api_version <= row->version_max;
     if (!known_version && row->key != API_API_VERSIONS)
-        return refuse_frame(conn, "version not served", header.api_key, header.api_version);
+        return refuse_version(session, row, &header);
     if (must_wait(session, row))
         return FRAME_WAIT;
     login = login_judge(session, header.api_key);

@@ -174,27 +174,44 @@ static void answer_forwarded(struct forwarding *forwarding, int16_t error, const
 }
 
 /* The controller would fill in its own defaults, and never sees this broker's.  A value of 1 is left to it,
- * because Kafka's sample files have that.  True: the request has changed. */
-static bool fill_topic_defaults(const struct broker_options *options,
+ * because Kafka's sample files have that. */
+static void fill_topic_defaults(const struct broker_options *options,
                                 const struct create_topics_request *request)
 {
-    bool changed = false;
-
     for (int32_t i = 0; i < request->topics_count; i++) {
         struct create_topics_request_creatable_topic *topic = &request->topics[i];
 
         if (topic->assignments_count > 0)
             continue;
-        if (topic->replication_factor == -1 && options->default_replication_factor > 1) {
+        if (topic->replication_factor == -1 && options->default_replication_factor > 1)
             topic->replication_factor = (int16_t)options->default_replication_factor;
-            changed = true;
-        }
-        if (topic->num_partitions == -1 && options->num_partitions > 1) {
+        if (topic->num_partitions == -1 && options->num_partitions > 1)
             topic->num_partitions = (int32_t)options->num_partitions;
-            changed = true;
-        }
     }
-    return changed;
+}
+
+/* Kafka 4 has dropped the versions below these.  They add only fields whose defaults mean the same. */
+static int16_t forwarded_version(int16_t api_key, int16_t version)
+{
+    switch (api_key) {
+    case API_CREATE_TOPICS:
+        return version < 2 ? 2 : version;
+    case API_DELETE_TOPICS:
+    case API_CREATE_ACLS:
+    case API_DELETE_ACLS:
+        return version < 1 ? 1 : version;
+    default:
+        return version;
+    }
+}
+
+void forward_limit_versions(struct peers *peers, int16_t api_key, int16_t *low, int16_t *high)
+{
+    int16_t oldest = *low;
+
+    peers_limit_versions(peers, api_key, low, high);
+    if (*low <= forwarded_version(api_key, oldest) && forwarded_version(api_key, oldest) <= *high)
+        *low = oldest;
 }
 
 void forward_call(struct call *call)
@@ -207,10 +224,12 @@ void forward_call(struct call *call)
     }
     *forwarding = (struct forwarding){.call = call,
                                       .api_key = call->row->key,
-                                      .version = call->version,
+                                      .version = forwarded_version(call->row->key, call->version),
                                       .timeout_ms = FORWARD_TIMEOUT_MS,
                                       .answered = answer_forwarded};
-    if (call->row->key == API_CREATE_TOPICS && fill_topic_defaults(call->env->options, call->request)) {
+    if (call->row->key == API_CREATE_TOPICS)
+        fill_topic_defaults(call->env->options, call->request);
+    if (call->row->key == API_CREATE_TOPICS || forwarding->version != call->version) {
         forwarding->body = call->request;
         forward_request(forwarding);
         return;

@@ -10,8 +10,12 @@
 
 #include "msg/envelope.h"
 
-/* Sends the client's request as it came, and answers it.  CreateTopics gets this broker's defaults first. */
+/* Sends the client's request and returns the controller's response to the client.  CreateTopics gets this
+ * broker's defaults first.  A version that Kafka 4 has dropped travels as the oldest one that it has kept. */
 void forward_call(struct call *call);
+
+/* Narrows a row's range of versions to those that forward_call can get served.  *low > *high: none. */
+void forward_limit_versions(struct peers *peers, int16_t api_key, int16_t *low, int16_t *high);
 
 /* A request of our own making in the caller's name.  In the call's arena, as everything it points to. */
 struct forwarding {

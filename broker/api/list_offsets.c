@@ -134,6 +134,30 @@ static int16_t visit(struct partition *partition, int64_t timestamp,
     return error;
 }
 
+/* Version 0 returns a list of offsets, newest first, from which a consumer can start.  Kafka 3 lists segment
+ * boundaries.  This list has the exact offset, and then the start of the log if the client wants more. */
+static int16_t list_old_style(struct call *call, struct partition *partition,
+                              const struct list_offsets_request_partition *want,
+                              struct list_offsets_response_partition_response *ret)
+{
+    int64_t *offsets = arena_array(call->arena, 2, sizeof *offsets);
+    int16_t error = KAFKA_NONE;
+
+    if (offsets == NULL)
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    if (ret->offset < 0) /* no record is as new as the timestamp */
+        error = visit(partition, TIME_LATEST, call->request, ret);
+    offsets[0] = ret->offset;
+    if (error == KAFKA_NONE)
+        error = visit(partition, TIME_EARLIEST, call->request, ret);
+    offsets[1] = ret->offset;
+    if (error != KAFKA_NONE || want->max_num_offsets <= 0)
+        return error;
+    ret->old_style_offsets = offsets;
+    ret->old_style_offsets_count = want->max_num_offsets > 1 && offsets[1] < offsets[0] ? 2 : 1;
+    return KAFKA_NONE;
+}
+
 static void answer_partition_offset(struct call *call, const struct list_offsets_request *request,
                                     const struct list_offsets_request_topic *topic, int32_t index,
                                     bool repeated, struct list_offsets_response_partition_response *ret)
@@ -159,7 +183,11 @@ static void answer_partition_offset(struct call *call, const struct list_offsets
         ret->error_code = KAFKA_NONE;
     if (ret->error_code == KAFKA_NONE)
         ret->error_code = visit(partition, want->timestamp, request, ret);
-    if (ret->error_code != KAFKA_NONE) {
+    if (ret->error_code == KAFKA_NONE && call->version == 0)
+        ret->error_code = list_old_style(call, partition, want, ret);
+    if (ret->error_code == KAFKA_OFFSET_NOT_AVAILABLE && call->version < 5) /* older clients do not know it */
+        ret->error_code = KAFKA_LEADER_NOT_AVAILABLE;
+    if (ret->error_code != KAFKA_NONE || call->version == 0) {
         ret->offset = -1;
         ret->timestamp = -1;
     }

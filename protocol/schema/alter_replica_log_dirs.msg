@@ -1,4 +1,4 @@
-message AlterReplicaLogDirsRequest request 34 1-2 flexible 2+ {
+message AlterReplicaLogDirsRequest request 34 0-2 flexible 2+ {
     Dirs []AlterReplicaLogDir 0+ {
         Path string 0+
         Topics []AlterReplicaLogDirTopic 0+ {
@@ -8,7 +8,7 @@ message AlterReplicaLogDirsRequest request 34 1-2 flexible 2+ {
     }
 }
 
-message AlterReplicaLogDirsResponse response 34 1-2 flexible 2+ {
+message AlterReplicaLogDirsResponse response 34 0-2 flexible 2+ {
     ThrottleTimeMs int32 0+
     Results []AlterReplicaLogDirTopicResult 0+ {
         TopicName string 0+

@@ -1,4 +1,4 @@
-message CreateAclsRequest request 30 1-3 flexible 2+ {
+message CreateAclsRequest request 30 0-3 flexible 2+ {
     Creations []AclCreation 0+ {
         ResourceType int8 0+
         ResourceName string 0+
@@ -10,7 +10,7 @@ message CreateAclsRequest request 30 1-3 flexible 2+ {
     }
 }
 
-message CreateAclsResponse response 30 1-3 flexible 2+ {
+message CreateAclsResponse response 30 0-3 flexible 2+ {
     ThrottleTimeMs int32 0+
     Results []AclCreationResult 0+ {
         ErrorCode int16 0+

@@ -1,4 +1,4 @@
-message CreateTopicsRequest request 19 2-7 flexible 5+ {
+message CreateTopicsRequest request 19 0-7 flexible 5+ {
     Topics []CreatableTopic 0+ {
         Name string 0+
         NumPartitions int32 0+
@@ -16,7 +16,7 @@ message CreateTopicsRequest request 19 2-7 flexible 5+ {
     validateOnly bool 1+ default false
 }
 
-message CreateTopicsResponse response 19 2-7 flexible 5+ {
+message CreateTopicsResponse response 19 0-7 flexible 5+ {
     ThrottleTimeMs int32 2+ ignorable
     Topics []CreatableTopicResult 0+ {
         Name string 0+

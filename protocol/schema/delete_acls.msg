@@ -1,4 +1,4 @@
-message DeleteAclsRequest request 31 1-3 flexible 2+ {
+message DeleteAclsRequest request 31 0-3 flexible 2+ {
     Filters []DeleteAclsFilter 0+ {
         ResourceTypeFilter int8 0+
         ResourceNameFilter string 0+ null 0+
@@ -10,7 +10,7 @@ message DeleteAclsRequest request 31 1-3 flexible 2+ {
     }
 }
 
-message DeleteAclsResponse response 31 1-3 flexible 2+ {
+message DeleteAclsResponse response 31 0-3 flexible 2+ {
     ThrottleTimeMs int32 0+
     FilterResults []DeleteAclsFilterResult 0+ {
         ErrorCode int16 0+

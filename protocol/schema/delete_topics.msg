@@ -1,4 +1,4 @@
-message DeleteTopicsRequest request 20 1-6 flexible 4+ {
+message DeleteTopicsRequest request 20 0-6 flexible 4+ {
     Topics []DeleteTopicState 6+ {
         Name string 6+ null 6+ default null
         TopicId uuid 6+
@@ -7,7 +7,7 @@ message DeleteTopicsRequest request 20 1-6 flexible 4+ {
     TimeoutMs int32 0+
 }
 
-message DeleteTopicsResponse response 20 1-6 flexible 4+ {
+message DeleteTopicsResponse response 20 0-6 flexible 4+ {
     ThrottleTimeMs int32 1+ ignorable
     Responses []DeletableTopicResult 0+ {
         Name string 0+ null 6+

@@ -1,4 +1,4 @@
-message DescribeAclsRequest request 29 1-3 flexible 2+ {
+message DescribeAclsRequest request 29 0-3 flexible 2+ {
     ResourceTypeFilter int8 0+
     ResourceNameFilter string 0+ null 0+
     PatternTypeFilter int8 1+ default 3
@@ -8,7 +8,7 @@ message DescribeAclsRequest request 29 1-3 flexible 2+ {
     PermissionType int8 0+
 }
 
-message DescribeAclsResponse response 29 1-3 flexible 2+ {
+message DescribeAclsResponse response 29 0-3 flexible 2+ {
     ThrottleTimeMs int32 0+
     ErrorCode int16 0+
     ErrorMessage string 0+ null 0+

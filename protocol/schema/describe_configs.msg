@@ -1,4 +1,4 @@
-message DescribeConfigsRequest request 32 1-4 flexible 4+ {
+message DescribeConfigsRequest request 32 0-4 flexible 4+ {
     Resources []DescribeConfigsResource 0+ {
         ResourceType int8 0+
         ResourceName string 0+
@@ -8,7 +8,7 @@ message DescribeConfigsRequest request 32 1-4 flexible 4+ {
     IncludeDocumentation bool 3+ default false
 }
 
-message DescribeConfigsResponse response 32 1-4 flexible 4+ {
+message DescribeConfigsResponse response 32 0-4 flexible 4+ {
     ThrottleTimeMs int32 0+
     Results []DescribeConfigsResult 0+ {
         ErrorCode int16 0+
@@ -19,6 +19,7 @@ message DescribeConfigsResponse response 32 1-4 flexible 4+ {
             Name string 0+
             Value string 0+ null 0+
             ReadOnly bool 0+
+            IsDefault bool 0
             ConfigSource int8 1+ default -1 ignorable
             IsSensitive bool 0+
             Synonyms []DescribeConfigsSynonym 1+ ignorable {

@@ -1,11 +1,11 @@
-message DescribeLogDirsRequest request 35 1-5 flexible 2+ {
+message DescribeLogDirsRequest request 35 0-5 flexible 2+ {
     Topics []DescribableLogDirTopic 0+ null 0+ {
         Topic string 0+
         Partitions []int32 0+
     }
 }
 
-message DescribeLogDirsResponse response 35 1-5 flexible 2+ {
+message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
     ThrottleTimeMs int32 0+
     ErrorCode int16 3+ ignorable
     Results []DescribeLogDirsResult 0+ {

@@ -1,4 +1,4 @@
-message OffsetCommitRequest request 8 2-10 flexible 8+ {
+message OffsetCommitRequest request 8 0-10 flexible 8+ {
     GroupId string 0+
     GenerationIdOrMemberEpoch int32 1+ default -1 ignorable
     MemberId string 1+ ignorable
@@ -11,12 +11,13 @@ message OffsetCommitRequest request 8 2-10 flexible 8+ {
             PartitionIndex int32 0+
             CommittedOffset int64 0+
             CommittedLeaderEpoch int32 6+ default -1 ignorable
+            CommitTimestamp int64 1 default -1
             CommittedMetadata string 0+ null 0+
         }
     }
 }
 
-message OffsetCommitResponse response 8 2-10 flexible 8+ {
+message OffsetCommitResponse response 8 0-10 flexible 8+ {
     ThrottleTimeMs int32 3+ ignorable
     Topics []OffsetCommitResponseTopic 0+ {
         Name string 0-9 ignorable

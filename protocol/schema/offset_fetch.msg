@@ -1,4 +1,4 @@
-message OffsetFetchRequest request 9 1-10 flexible 6+ {
+message OffsetFetchRequest request 9 0-10 flexible 6+ {
     GroupId string 0-7
     Topics []OffsetFetchRequestTopic 0-7 null 2-7 {
         Name string 0-7
@@ -17,7 +17,7 @@ message OffsetFetchRequest request 9 1-10 flexible 6+ {
     RequireStable bool 7+ default false
 }
 
-message OffsetFetchResponse response 9 1-10 flexible 6+ {
+message OffsetFetchResponse response 9 0-10 flexible 6+ {
     ThrottleTimeMs int32 3+ ignorable
     Topics []OffsetFetchResponseTopic 0-7 {
         Name string 0-7
