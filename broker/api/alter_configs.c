@@ -97,55 +97,146 @@ static bool check_resources(struct call *call, struct metadata_altered_resource 
     return true;
 }
 
-/* Loggers are not part of the metadata: they are altered here, and the intent skips them. */
-static void alter_loggers(struct call *call, const struct incremental_alter_configs_request *request,
-                          struct metadata_altered_resource *resources)
-{
-    for (int32_t i = 0; i < request->resources_count; i++) {
-        struct metadata_altered_resource *resource = &resources[i];
+/* ---- the two requests: only this part knows their structs ---- */
 
-        if (resource->type != METADATA_RESOURCE_BROKER_LOGGER || resource->error != KAFKA_NONE)
-            continue;
-        resource->error = metadata_changes_fault(resource, call->arena, &resource->error_text);
-        if (resource->error == KAFKA_NONE)
-            resource->error = broker_loggers_alter(call, &request->resources[i], request->validate_only,
-                                                   &resource->error_text);
-        if (resource->error == KAFKA_NONE)
-            resource->done = true;
-    }
+static bool is_incremental(const struct call *call)
+{
+    return call->row->key == API_INCREMENTAL_ALTER_CONFIGS;
 }
 
-/* AlterConfigs or IncrementalAlterConfigs, until the metadata answers. */
+/* A request in progress, until the metadata or the controller has responded. */
 struct alteration {
     struct metadata_intent intent;
     struct call *call;
     struct metadata_altered_resource *resources;
     size_t count;
+    bool validate_only;
     void *results; /* of the response: allocated before anything is changed */
     struct forwarding forwarding;
 };
 
+typedef struct incremental_alter_configs_response_alter_configs_resource_response incremental_result;
+
+/* Fills resources[index] from the request.  False: out of memory. */
+static bool read_resource(struct alteration *alteration, size_t index)
+{
+    struct call *call = alteration->call;
+    const struct incremental_alter_configs_request *incremental = is_incremental(call) ? call->request : NULL;
+    const struct alter_configs_request *whole = call->request;
+    struct metadata_altered_resource *resource = &alteration->resources[index];
+    struct metadata_config_change *changes;
+
+    if (incremental != NULL)
+        *resource = (struct metadata_altered_resource){
+            .type = (enum metadata_resource)incremental->resources[index].resource_type,
+            .name = incremental->resources[index].resource_name,
+            .change_count = incremental->resources[index].configs_count};
+    else
+        *resource = (struct metadata_altered_resource){
+            .type = (enum metadata_resource)whole->resources[index].resource_type,
+            .name = whole->resources[index].resource_name,
+            .change_count = whole->resources[index].configs_count,
+            .replace = true};
+    resource->changes = changes = arena_array(call->arena, (size_t)resource->change_count, sizeof *changes);
+    for (int32_t k = 0; k < resource->change_count && changes != NULL; k++) {
+        if (incremental != NULL) {
+            const struct incremental_alter_configs_request_alterable_config *config =
+                &incremental->resources[index].configs[k];
+
+            changes[k] =
+                (struct metadata_config_change){config->name, config->value, config->config_operation};
+        } else {
+            changes[k] = (struct metadata_config_change){whole->resources[index].configs[k].name,
+                                                         whole->resources[index].configs[k].value,
+                                                         METADATA_CONFIG_SET};
+        }
+    }
+    return changes != NULL;
+}
+
 /* NULL: out of memory. */
-static struct alteration *alteration_new(struct call *call, int32_t count, size_t result_bytes,
-                                         void (*done)(struct metadata_intent *intent))
+static struct alteration *read_alteration(struct call *call)
 {
     struct alteration *alteration = arena_alloc_zero(call->arena, sizeof *alteration);
+    size_t result_bytes;
 
     if (alteration == NULL)
         return NULL;
-    alteration->intent.done = done;
+    if (is_incremental(call)) {
+        const struct incremental_alter_configs_request *request = call->request;
+
+        alteration->count = (size_t)request->resources_count;
+        alteration->validate_only = request->validate_only;
+        result_bytes = sizeof(incremental_result);
+    } else {
+        const struct alter_configs_request *request = call->request;
+
+        alteration->count = (size_t)request->resources_count;
+        alteration->validate_only = request->validate_only;
+        result_bytes = sizeof(struct alter_configs_response_resource_response);
+    }
     alteration->call = call;
-    alteration->count = (size_t)count;
     alteration->resources = arena_array(call->arena, alteration->count, sizeof *alteration->resources);
     alteration->results = arena_array(call->arena, alteration->count, result_bytes);
-    return alteration->resources == NULL || alteration->results == NULL ? NULL : alteration;
+    if (alteration->resources == NULL || alteration->results == NULL)
+        return NULL;
+    for (size_t i = 0; i < alteration->count; i++) {
+        if (!read_resource(alteration, i))
+            return NULL;
+    }
+    return alteration;
 }
 
-/* ---- with controllers: they get what is not settled here ---- */
+static void respond_to_alteration(struct metadata_intent *intent)
+{
+    const struct alteration *alteration = CONTAINER_OF(intent, struct alteration, intent);
+    struct call *call = alteration->call;
+
+    CALL_RESPONSE(incremental_alter_configs_response, incremental);
+    CALL_RESPONSE(alter_configs_response, whole);
+    incremental.responses = alteration->results;
+    whole.responses = alteration->results;
+    incremental.responses_count = whole.responses_count = (int32_t)alteration->count;
+    for (size_t i = 0; i < alteration->count; i++) {
+        const struct metadata_altered_resource *resource = &alteration->resources[i];
+        struct str message = resource->error == KAFKA_NONE ? str_null() : str_of(resource->error_text);
+
+        if (is_incremental(call))
+            incremental.responses[i] =
+                (incremental_result){resource->error, message, (int8_t)resource->type, resource->name};
+        else
+            whole.responses[i] = (struct alter_configs_response_resource_response){
+                resource->error, message, (int8_t)resource->type, resource->name};
+    }
+    call_respond(call, is_incremental(call) ? (const void *)&incremental : (const void *)&whole);
+}
 
 static bool is_resource_settled(const struct metadata_altered_resource *resource)
 {
     return resource->done || resource->error != KAFKA_NONE;
+}
+
+/* Takes the settled resources out of call->request, which then goes to the controller.  Returns how many
+ * remain. */
+static int32_t drop_settled(const struct alteration *alteration)
+{
+    struct incremental_alter_configs_request *incremental = alteration->call->request;
+    struct alter_configs_request *whole = alteration->call->request;
+    int32_t left = 0;
+
+    for (size_t i = 0; i < alteration->count; i++) {
+        if (is_resource_settled(&alteration->resources[i]))
+            continue;
+        if (is_incremental(alteration->call))
+            incremental->resources[left++] = incremental->resources[i];
+        else
+            whole->resources[left++] = whole->resources[i];
+    }
+    if (is_incremental(alteration->call))
+        incremental->resources_count = left;
+    else
+        whole->resources_count = left;
+    return left;
 }
 
 static void settle_resource(struct alteration *alteration, int8_t type, struct str name, int16_t error,
@@ -163,33 +254,56 @@ static void settle_resource(struct alteration *alteration, int8_t type, struct s
     }
 }
 
-/* Sends `body`, a request for `count` resources, and answers the caller when all is settled. */
-static void forward_alteration(struct alteration *alteration, const void *body, size_t count,
-                               void (*answered)(struct forwarding *forwarding, int16_t error,
-                                                const void *response))
+static void read_controller_response(struct alteration *alteration, const void *response)
 {
-    struct call *call = alteration->call;
+    const struct incremental_alter_configs_response *incremental = response;
+    const struct alter_configs_response *whole = response;
 
-    if (count == 0) {
-        alteration->intent.done(&alteration->intent);
-        return;
+    if (is_incremental(alteration->call)) {
+        for (int32_t i = 0; i < incremental->responses_count; i++)
+            settle_resource(alteration, incremental->responses[i].resource_type,
+                            incremental->responses[i].resource_name, incremental->responses[i].error_code,
+                            incremental->responses[i].error_message);
+    } else {
+        for (int32_t i = 0; i < whole->responses_count; i++)
+            settle_resource(alteration, whole->responses[i].resource_type, whole->responses[i].resource_name,
+                            whole->responses[i].error_code, whole->responses[i].error_message);
     }
-    alteration->forwarding = (struct forwarding){.call = call,
-                                                 .api_key = call->row->key,
-                                                 .version = call->version,
-                                                 .body = body,
-                                                 .timeout_ms = FORWARD_TIMEOUT_MS,
-                                                 .answered = answered};
-    forward_request(&alteration->forwarding);
 }
 
-/* After the controller's answer; what it has not mentioned has failed. */
-static void end_alteration(struct alteration *alteration, int16_t error)
+/* Loggers are not part of the metadata: they are altered here, and the intent skips them. */
+static void alter_loggers(struct alteration *alteration)
 {
+    struct call *call = alteration->call;
+    const struct incremental_alter_configs_request *request = call->request;
+
+    for (size_t i = 0; i < alteration->count && is_incremental(call); i++) {
+        struct metadata_altered_resource *resource = &alteration->resources[i];
+
+        if (resource->type != METADATA_RESOURCE_BROKER_LOGGER || resource->error != KAFKA_NONE)
+            continue;
+        resource->error = metadata_changes_fault(resource, call->arena, &resource->error_text);
+        if (resource->error == KAFKA_NONE)
+            resource->error = broker_loggers_alter(call, &request->resources[i], request->validate_only,
+                                                   &resource->error_text);
+        if (resource->error == KAFKA_NONE)
+            resource->done = true;
+    }
+}
+
+/* ---- serving either of them ---- */
+
+/* A resource that the controller has not mentioned has failed. */
+static void alteration_forwarded(struct forwarding *forwarding, int16_t error, const void *response)
+{
+    struct alteration *alteration = CONTAINER_OF(forwarding, struct alteration, forwarding);
+
     if (error == KAFKA_UNSUPPORTED_VERSION) {
         forward_close(alteration->call);
         return;
     }
+    if (error == KAFKA_NONE)
+        read_controller_response(alteration, response);
     for (size_t i = 0; i < alteration->count; i++) {
         struct metadata_altered_resource *resource = &alteration->resources[i];
 
@@ -198,198 +312,31 @@ static void end_alteration(struct alteration *alteration, int16_t error)
         resource->error = error == KAFKA_NONE ? KAFKA_UNKNOWN_SERVER_ERROR : error;
         resource->error_text = kafka_error_text(resource->error);
     }
-    alteration->intent.done(&alteration->intent);
-}
-
-/* ---- IncrementalAlterConfigs ---- */
-
-static void incremental_forwarded(struct forwarding *forwarding, int16_t error, const void *message)
-{
-    struct alteration *alteration = CONTAINER_OF(forwarding, struct alteration, forwarding);
-    const struct incremental_alter_configs_response *response = message;
-
-    for (int32_t i = 0; error == KAFKA_NONE && i < response->responses_count; i++)
-        settle_resource(alteration, response->responses[i].resource_type,
-                        response->responses[i].resource_name, response->responses[i].error_code,
-                        response->responses[i].error_message);
-    end_alteration(alteration, error);
-}
-
-/* False: out of memory. */
-static bool forward_incremental(struct alteration *alteration)
-{
-    const struct incremental_alter_configs_request *request = alteration->call->request;
-    struct incremental_alter_configs_request *rest = arena_alloc(alteration->call->arena, sizeof *rest);
-    struct incremental_alter_configs_request_alter_configs_resource *resources =
-        arena_array(alteration->call->arena, alteration->count, sizeof *resources);
-    size_t count = 0;
-
-    if (rest == NULL || resources == NULL)
-        return false;
-    for (size_t i = 0; i < alteration->count; i++) {
-        if (!is_resource_settled(&alteration->resources[i]))
-            resources[count++] = request->resources[i];
-    }
-    *rest = *request;
-    rest->resources = resources;
-    rest->resources_count = (int32_t)count;
-    forward_alteration(alteration, rest, count, incremental_forwarded);
-    return true;
-}
-
-static void answer_incremental(struct metadata_intent *intent)
-{
-    const struct alteration *alteration = CONTAINER_OF(intent, struct alteration, intent);
-
-    CALL_RESPONSE(incremental_alter_configs_response, response);
-    response.responses = alteration->results;
-    response.responses_count = (int32_t)alteration->count;
-    for (size_t i = 0; i < alteration->count; i++) {
-        const struct metadata_altered_resource *resource = &alteration->resources[i];
-
-        response.responses[i].error_code = resource->error;
-        response.responses[i].error_message =
-            resource->error == KAFKA_NONE ? str_null() : str_of(resource->error_text);
-        response.responses[i].resource_type = (int8_t)resource->type;
-        response.responses[i].resource_name = resource->name;
-    }
-    call_respond(alteration->call, &response);
-}
-
-void api_handle_incremental_alter_configs(struct call *call)
-{
-    const struct incremental_alter_configs_request *request = call->request;
-    struct alteration *alteration =
-        alteration_new(call, request->resources_count,
-                       sizeof(struct incremental_alter_configs_response_alter_configs_resource_response),
-                       answer_incremental);
-
-    if (alteration == NULL)
-        goto fail;
-    for (size_t i = 0; i < alteration->count; i++) {
-        const struct incremental_alter_configs_request_alter_configs_resource *want = &request->resources[i];
-        struct metadata_config_change *changes =
-            arena_array(call->arena, (size_t)want->configs_count, sizeof *changes);
-
-        if (changes == NULL)
-            goto fail;
-        for (int32_t k = 0; k < want->configs_count; k++)
-            changes[k] = (struct metadata_config_change){want->configs[k].name, want->configs[k].value,
-                                                         want->configs[k].config_operation};
-        alteration->resources[i] =
-            (struct metadata_altered_resource){.type = (enum metadata_resource)want->resource_type,
-                                               .name = want->resource_name,
-                                               .changes = changes,
-                                               .change_count = want->configs_count};
-    }
-    if (!check_resources(call, alteration->resources, alteration->count))
-        goto fail;
-    alter_loggers(call, request, alteration->resources);
-    if (call->env->peers != NULL) {
-        if (!forward_incremental(alteration))
-            goto fail;
-        return;
-    }
-    metadata_alter_configs(call->env->metadata, alteration->resources, (unsigned)alteration->count,
-                           request->validate_only, call->arena, &alteration->intent);
-    return;
-
-fail:
-    call_fail(call, "out of memory");
-}
-
-/* ---- AlterConfigs ---- */
-
-static void alteration_forwarded(struct forwarding *forwarding, int16_t error, const void *message)
-{
-    struct alteration *alteration = CONTAINER_OF(forwarding, struct alteration, forwarding);
-    const struct alter_configs_response *response = message;
-
-    for (int32_t i = 0; error == KAFKA_NONE && i < response->responses_count; i++)
-        settle_resource(alteration, response->responses[i].resource_type,
-                        response->responses[i].resource_name, response->responses[i].error_code,
-                        response->responses[i].error_message);
-    end_alteration(alteration, error);
-}
-
-/* False: out of memory. */
-static bool forward_whole(struct alteration *alteration)
-{
-    const struct alter_configs_request *request = alteration->call->request;
-    struct alter_configs_request *rest = arena_alloc(alteration->call->arena, sizeof *rest);
-    struct alter_configs_request_resource *resources =
-        arena_array(alteration->call->arena, alteration->count, sizeof *resources);
-    size_t count = 0;
-
-    if (rest == NULL || resources == NULL)
-        return false;
-    for (size_t i = 0; i < alteration->count; i++) {
-        if (!is_resource_settled(&alteration->resources[i]))
-            resources[count++] = request->resources[i];
-    }
-    *rest = *request;
-    rest->resources = resources;
-    rest->resources_count = (int32_t)count;
-    forward_alteration(alteration, rest, count, alteration_forwarded);
-    return true;
-}
-
-static void answer_alter_configs(struct metadata_intent *intent)
-{
-    const struct alteration *alteration = CONTAINER_OF(intent, struct alteration, intent);
-
-    CALL_RESPONSE(alter_configs_response, response);
-    response.responses = alteration->results;
-    response.responses_count = (int32_t)alteration->count;
-    for (size_t i = 0; i < alteration->count; i++) {
-        const struct metadata_altered_resource *resource = &alteration->resources[i];
-
-        response.responses[i].error_code = resource->error;
-        response.responses[i].error_message =
-            resource->error == KAFKA_NONE ? str_null() : str_of(resource->error_text);
-        response.responses[i].resource_type = (int8_t)resource->type;
-        response.responses[i].resource_name = resource->name;
-    }
-    call_respond(alteration->call, &response);
+    respond_to_alteration(&alteration->intent);
 }
 
 void api_handle_alter_configs(struct call *call)
 {
-    const struct alter_configs_request *request = call->request;
-    struct alteration *alteration =
-        alteration_new(call, request->resources_count,
-                       sizeof(struct alter_configs_response_resource_response), answer_alter_configs);
+    struct alteration *alteration = read_alteration(call);
 
-    if (alteration == NULL)
-        goto fail;
-    for (size_t i = 0; i < alteration->count; i++) {
-        const struct alter_configs_request_resource *want = &request->resources[i];
-        struct metadata_config_change *changes =
-            arena_array(call->arena, (size_t)want->configs_count, sizeof *changes);
-
-        if (changes == NULL)
-            goto fail;
-        for (int32_t k = 0; k < want->configs_count; k++)
-            changes[k] = (struct metadata_config_change){want->configs[k].name, want->configs[k].value,
-                                                         METADATA_CONFIG_SET};
-        alteration->resources[i] =
-            (struct metadata_altered_resource){.type = (enum metadata_resource)want->resource_type,
-                                               .name = want->resource_name,
-                                               .changes = changes,
-                                               .change_count = want->configs_count,
-                                               .replace = true};
-    }
-    if (!check_resources(call, alteration->resources, alteration->count))
-        goto fail;
-    if (call->env->peers != NULL) {
-        if (!forward_whole(alteration))
-            goto fail;
+    if (alteration == NULL || !check_resources(call, alteration->resources, alteration->count)) {
+        call_fail(call, "out of memory");
         return;
     }
-    metadata_alter_configs(call->env->metadata, alteration->resources, (unsigned)alteration->count,
-                           request->validate_only, call->arena, &alteration->intent);
-    return;
-
-fail:
-    call_fail(call, "out of memory");
+    alter_loggers(alteration);
+    if (call->env->peers == NULL) {
+        alteration->intent.done = respond_to_alteration;
+        metadata_alter_configs(call->env->metadata, alteration->resources, (unsigned)alteration->count,
+                               alteration->validate_only, call->arena, &alteration->intent);
+    } else if (drop_settled(alteration) == 0) {
+        respond_to_alteration(&alteration->intent);
+    } else {
+        alteration->forwarding = (struct forwarding){.call = call,
+                                                     .api_key = call->row->key,
+                                                     .version = call->version,
+                                                     .body = call->request,
+                                                     .timeout_ms = FORWARD_TIMEOUT_MS,
+                                                     .answered = alteration_forwarded};
+        forward_request(&alteration->forwarding);
+    }
 }

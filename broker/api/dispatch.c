@@ -69,7 +69,7 @@ static const struct api_row rows[] = {
     {API_DELETE_GROUPS, 0, 2, API_ON_LOOP, 0, ACL_DELETE, ACL_GROUP, api_handle_delete_groups},
     {API_ELECT_LEADERS, 0, 2, API_ON_LOOP, API_FORWARDED, ACL_ALTER, ACL_CLUSTER, api_handle_elect_leaders},
     {API_INCREMENTAL_ALTER_CONFIGS, 0, 1, API_ON_CONTROL, API_CHECKED, ACL_ALTER_CONFIGS, ACL_TOPIC,
-     api_handle_incremental_alter_configs},
+     api_handle_alter_configs},
     {API_ALTER_PARTITION_REASSIGNMENTS, 0, 1, API_ON_CONTROL, API_FORWARDED, ACL_ALTER, ACL_CLUSTER,
      api_handle_alter_partition_reassignments},
     {API_LIST_PARTITION_REASSIGNMENTS, 0, 0, API_ON_LOOP, API_FORWARDED, ACL_DESCRIBE, ACL_CLUSTER,

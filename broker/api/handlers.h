@@ -7,7 +7,7 @@ struct call;
 void api_handle_add_offsets_to_txn(struct call *call);
 void api_handle_add_partitions_to_txn(struct call *call);
 void api_handle_alter_client_quotas(struct call *call);
-void api_handle_alter_configs(struct call *call);
+void api_handle_alter_configs(struct call *call); /* and IncrementalAlterConfigs */
 void api_handle_alter_partition_reassignments(struct call *call);
 void api_handle_alter_user_scram_credentials(struct call *call);
 void api_handle_api_versions(struct call *call);
@@ -37,7 +37,6 @@ void api_handle_end_txn(struct call *call);
 void api_handle_fetch(struct call *call);
 void api_handle_find_coordinator(struct call *call);
 void api_handle_heartbeat(struct call *call);
-void api_handle_incremental_alter_configs(struct call *call);
 void api_handle_init_producer_id(struct call *call);
 void api_handle_join_group(struct call *call);
 void api_handle_leave_group(struct call *call);
