@@ -3,6 +3,7 @@
 #include "broker/api/call_access.h"
 #include "broker/api/forward.h"
 #include "broker/api/handlers.h"
+#include "broker/api/kafka3_configs.h"
 #include "broker/api/login.h"
 #include "broker/api/produce_round.h"
 #include "broker/api/refusals.h"
@@ -274,6 +275,7 @@ static void serve_call(struct call *call)
 {
     int16_t error;
 
+    kafka3_configs_adapt(call);
     if (call->env->peers != NULL && (call->row->flags & API_FORWARDED) != 0) {
         forward_call(call);
         return;
