@@ -420,6 +420,8 @@ static void drop_partition(struct partition *partition, void *arg)
     replica_moves_forget(replicas->env->moves, partition);
     if (log != NULL && log_manager_delete(replicas->env->logs, log) != PST_OK)
         LOG_ERROR("partition.delete.failed", "topic=%s partition=%d", partition->topic, partition->index);
+    else if (log != NULL)
+        LOG_INFO("partition.deleted", "topic=%s partition=%d", partition->topic, partition->index);
     partition_unref(partition);
 }
 

@@ -306,18 +306,24 @@ static enum pst_status check_proof(const struct scram_server *server, uint8_t pr
 }
 
 /* "c=BASE64,r=NONCE" and perhaps extensions, then "p=PROOF". */
-static enum pst_status read_client_final(const struct scram_server *server, struct str left,
+static enum pst_status read_client_final(struct scram_server *server, struct str left,
                                          struct str *ret_without_proof, struct str *ret_proof)
 {
     const char *start = left.at;
+    struct str expected = str_of_bytes(server->transcript.at + server->nonce_at, server->nonce_length);
     struct str channel, nonce, item;
     enum pst_status status;
     struct buf bytes;
 
     if (left.length > SCRAM_MESSAGE_BYTES_MAX || !next_attribute(&left, 'c', 1, 0x7f, &channel) ||
-        !next_attribute(&left, 'r', 0x21, 0x7e, &nonce) ||
-        !str_equal(nonce, str_of_bytes(server->transcript.at + server->nonce_at, server->nonce_length)))
+        !next_attribute(&left, 'r', 0x21, 0x7e, &nonce))
         return PST_INVALID;
+    if (!str_equal(nonce, expected)) {
+        server->repeated_nonce =
+            nonce.length > expected.length &&
+            memcmp(nonce.at + nonce.length - expected.length, expected.at, expected.length) == 0;
+        return PST_INVALID;
+    }
     *ret_without_proof = str_of_bytes(start, (size_t)(nonce.at + nonce.length - start));
     do {
         if (!next_scram_item(&left, &item) || !is_extension(item))

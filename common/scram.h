@@ -55,9 +55,10 @@ MUST_CHECK bool scram_make_keys(enum scram_mechanism mechanism, const uint8_t sa
 
 struct scram_server {
     enum scram_mechanism mechanism;
-    struct str user;    /* decoded; lives as long as the exchange */
-    bool as_other_user; /* the client wants to be somebody other than `user` */
-    bool with_token;    /* `user` is the id of a delegation token */
+    struct str user;     /* decoded; lives as long as the exchange */
+    bool as_other_user;  /* the client wants to be somebody other than `user` */
+    bool with_token;     /* `user` is the id of a delegation token */
+    bool repeated_nonce; /* scram_server_verify has refused a nonce that only ends with the right one */
     /* private */
     struct buf name;
     struct buf transcript; /* the first message of each side, as both sign them */

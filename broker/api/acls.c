@@ -3,7 +3,6 @@
 #include "broker/api/api_metadata.h"
 #include "broker/api/handlers.h"
 #include "broker/api/session.h"
-#include "broker/security/acl_audit.h"
 #include "protocol/error_codes.h"
 
 #include "msg/create_acls.h"
@@ -167,8 +166,6 @@ static void answer_creation(struct metadata_intent *intent)
         creation->response.results[i].error_code = acl->error;
         creation->response.results[i].error_message =
             acl->error == KAFKA_NONE ? str_null() : str_of(acl->error_text);
-        if (acl->error == KAFKA_NONE && acl->is_new)
-            acl_audit_entry(creation->call->principal, true, &acl->acl);
     }
     call_respond(creation->call, &creation->response);
 }
@@ -265,7 +262,6 @@ static bool fill_deleted(struct call *call, const struct metadata_acl_deletion *
                                                        .host = acl->host,
                                                        .operation = acl->operation,
                                                        .permission_type = acl->permission};
-        acl_audit_entry(call->principal, false, acl);
     }
     return true;
 }

@@ -1,6 +1,7 @@
 /* AlterConfigs, IncrementalAlterConfigs.  Thread: control. */
 #include "broker/api/api_metadata.h"
 #include "broker/api/broker_loggers.h"
+#include "broker/api/change_log.h"
 #include "broker/api/config_resource.h"
 #include "broker/api/forward.h"
 #include "broker/api/handlers.h"
@@ -201,6 +202,8 @@ static void respond_to_alteration(struct metadata_intent *intent)
         const struct metadata_altered_resource *resource = &alteration->resources[i];
         struct str message = resource->error == KAFKA_NONE ? str_null() : str_of(resource->error_text);
 
+        if (resource->error == KAFKA_NONE && !alteration->validate_only)
+            change_log_configs(call, resource);
         if (is_incremental(call))
             incremental.responses[i] =
                 (incremental_result){resource->error, message, (int8_t)resource->type, resource->name};

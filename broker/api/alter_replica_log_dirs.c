@@ -2,6 +2,7 @@
 #include "broker/api/call_access.h"
 #include "broker/api/handlers.h"
 #include "broker/replica_moves.h"
+#include "broker/security/audit.h"
 #include "protocol/error_codes.h"
 
 #include "msg/alter_replica_log_dirs.h"
@@ -10,6 +11,8 @@ static bool move_topic(struct call *call, struct str path,
                        const struct alter_replica_log_dirs_request_alter_replica_log_dir_topic *topic,
                        struct alter_replica_log_dirs_response_alter_replica_log_dir_topic_result *result)
 {
+    struct audit_text dir;
+
     result->topic_name = topic->name;
     result->partitions =
         arena_array(call->arena, (size_t)topic->partitions_count, sizeof *result->partitions);
@@ -21,7 +24,9 @@ static bool move_topic(struct call *call, struct str path,
         result->partitions[i].error_code =
             replica_moves_begin(call->env->moves, topic->name, topic->partitions[i], path);
         if (result->partitions[i].error_code == KAFKA_NONE)
-            call_note_change(call, ACL_TOPIC, topic->name);
+            audit_change(call->principal, "partition.move.requested",
+                         "topic=\"%.*s\" partition=%d dir=\"%s\"", STR_FORMAT(topic->name),
+                         topic->partitions[i], audit_escape(path, &dir));
     }
     return true;
 }

@@ -38,12 +38,6 @@ int16_t call_authorize(const struct call *call, enum acl_operation operation, en
     return refusal_of(resource);
 }
 
-void call_note_change(const struct call *call, enum acl_resource resource, struct str name)
-{
-    authorizer_audit(call->env->authorizer, ACL_CHANGED, call->row->key, call->principal,
-                     call->row->operation, resource, name);
-}
-
 int16_t call_authorize_idempotence(const struct call *call)
 {
     const struct authorizer *authorizer = call->env->authorizer;

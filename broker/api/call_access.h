@@ -17,9 +17,6 @@ enum acl_operation call_operation(const struct call *call);
  * also do it idempotently.  KAFKA_NONE, or the error. */
 MUST_CHECK int16_t call_authorize_idempotence(const struct call *call);
 
-/* An administrator's request has changed this: the audit log hears of it. */
-void call_note_change(const struct call *call, enum acl_resource resource, struct str name);
-
 /* Brings the topics that the caller may do this to in front of the others; returns how many they are.  The
  * elements begin with the topic's name. */
 int32_t call_sort_topics(const struct call *call, enum acl_operation operation, void *topics, int32_t count,

@@ -2,9 +2,12 @@
 #include "broker/api/call_access.h"
 #include "broker/api/error_map.h"
 #include "broker/api/handlers.h"
+#include "broker/security/audit.h"
 #include "protocol/error_codes.h"
 
 #include "msg/delete_records.h"
+
+#include <inttypes.h>
 
 #define LOOK_AGAIN_MS 50 /* followers tell where their logs begin when they fetch */
 
@@ -50,7 +53,8 @@ static int16_t delete_from(struct call *call, struct str topic,
         partition_leave(partition, visit);
     if (error == KAFKA_NONE) {
         partition_notify(partition);
-        call_note_change(call, ACL_TOPIC, topic);
+        audit_change(call->principal, "records.deleted", "topic=\"%.*s\" partition=%d before_offset=%" PRId64,
+                     STR_FORMAT(topic), want->partition_index, *ret_start);
     }
     partition_unref(partition);
     return error;

@@ -126,6 +126,7 @@ static bool add_deleted(struct call *call, struct sliced *sliced, uint32_t from,
 {
     struct deletion *deletion = CONTAINER_OF(sliced, struct deletion, sliced);
 
+    (void)call;
     for (uint32_t i = from; i < to; i++) {
         const struct metadata_deleted_topic *topic = &deletion->topics[i];
         struct delete_topics_response_deletable_topic_result *result =
@@ -136,8 +137,6 @@ static bool add_deleted(struct call *call, struct sliced *sliced, uint32_t from,
         result->topic_id = topic->id;
         result->error_code = topic->error;
         result->error_message = topic->error == KAFKA_NONE ? str_null() : str_of(topic->error_text);
-        if (topic->error == KAFKA_NONE)
-            call_note_change(call, ACL_TOPIC, topic->name);
     }
     return true;
 }

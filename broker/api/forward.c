@@ -2,6 +2,7 @@
 
 #include "broker/api/refusals.h"
 #include "broker/options.h"
+#include "broker/security/audit.h"
 #include "common/bytes.h"
 #include "common/logger.h"
 #include "protocol/api.h"
@@ -109,6 +110,7 @@ static void envelope_answered(struct peer_request *request, pst_err_t error, con
                               const void *response)
 {
     struct forwarding *forwarding = CONTAINER_OF(request, struct forwarding, request);
+    struct audit_text user;
     void *answer = NULL;
     int16_t code;
 
@@ -118,8 +120,10 @@ static void envelope_answered(struct peer_request *request, pst_err_t error, con
         code = error == PST_ERR_TIMED_OUT || error == PST_ERR_TRANSPORT || error == PST_ERR_CLOSED
                    ? KAFKA_REQUEST_TIMED_OUT
                    : KAFKA_UNKNOWN_SERVER_ERROR;
-    if (error != PST_ERR_NONE)
-        LOG_WARN("api.forward.failed", "api=%s reason=\"%s\"", api_find(forwarding->api_key)->name, text);
+    if (error != PST_ERR_NONE) /* the controller may have made the change all the same */
+        LOG_WARN("api.forward.failed", "api=%s peer=%s user=\"%s\" reason=\"%s\"",
+                 api_find(forwarding->api_key)->name, forwarding->call->peer,
+                 audit_escape(forwarding->call->principal->name, &user), text);
     forwarding->answered(forwarding, code, answer);
 }
 

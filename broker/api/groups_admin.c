@@ -3,6 +3,7 @@
 #include "broker/api/coordinator_call.h"
 #include "broker/api/handlers.h"
 #include "broker/group/group_requests.h"
+#include "broker/security/audit.h"
 #include "common/repeated.h"
 #include "protocol/error_codes.h"
 
@@ -95,10 +96,12 @@ static void delete_refused(struct call_series *series, int16_t error)
 static void delete_end(struct call_series *series)
 {
     const struct delete_groups_response *response = series->response;
+    struct audit_text group;
 
     for (int32_t i = 0; i < response->results_count; i++)
         if (response->results[i].error_code == KAFKA_NONE)
-            call_note_change(series->call, ACL_GROUP, response->results[i].group_id);
+            audit_change(series->call->principal, "group.deleted", "group=\"%s\"",
+                         audit_escape(response->results[i].group_id, &group));
     call_respond(series->call, response);
 }
 

@@ -1,9 +1,9 @@
 #include "broker/api/login.h"
 
 #include "broker/api/handlers.h"
+#include "broker/security/audit.h"
 #include "broker/security/certificates.h"
 #include "broker/security/logins.h"
-#include "common/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -70,9 +70,8 @@ static bool be_certified(struct session *session, struct str subject)
     fine =
         status == PST_OK && login_may_be_called(buf_view(&name)) && set_principal(session, buf_view(&name));
     if (!fine)
-        LOG_WARN("login.refused",
-                 "peer=%s subject=\"%.*s\" reason=\"no rule of ssl.principal.mapping.rules is for it\"",
-                 conn_peer(session->conn), STR_FORMAT(subject));
+        audit_login_refused(conn_peer(session->conn), "certificate", subject,
+                            STR_LITERAL("no rule of ssl.principal.mapping.rules matches the subject"));
     buf_free(&name);
     return fine;
 }
@@ -86,8 +85,8 @@ bool login_begin(struct session *session)
     session->open = !rules->needed;
     if (!rules->needed && subject != NULL)
         return be_certified(session, str_of(subject));
-    if (!rules->needed) /* permissions may name hosts */
-        return session->env->authorizer == NULL || set_principal(session, principal_anonymous.name);
+    if (!rules->needed) /* ACLs and the audit log name hosts */
+        return set_principal(session, principal_anonymous.name);
     session->login = calloc(1, sizeof *session->login);
     if (session->login == NULL)
         return false;
@@ -148,13 +147,23 @@ void login_note_versions(struct session *session)
         session->login->state = LOGIN_AT_HANDSHAKE;
 }
 
-void login_refuse(struct session *session, struct str why)
+static void log_refusal(const struct session *session, struct str user, struct str why)
 {
     const struct login *login = session->login;
 
-    LOG_WARN("login.refused", "peer=%s mechanism=%s reason=\"%.*s\"", conn_peer(session->conn),
-             login->mechanism == NULL ? "none" : login->mechanism->sasl->name, STR_FORMAT(why));
-    conn_end(session->conn, login->rules->refusal_ms, NULL);
+    audit_login_refused(conn_peer(session->conn),
+                        login->mechanism == NULL ? "none" : login->mechanism->sasl->name, user, why);
+}
+
+static void end_refused(struct session *session)
+{
+    conn_end(session->conn, session->login->rules->refusal_ms, NULL);
+}
+
+void login_refuse(struct session *session, struct str why)
+{
+    log_refusal(session, str_null(), why);
+    end_refused(session);
 }
 
 /* ---- tokens ---- */
@@ -188,7 +197,7 @@ static int64_t begin_lifetime(struct session *session, const struct sasl_step *s
     return lifetime_ms >= FOREVER_MS ? 0 : lifetime_ms;
 }
 
-/* One token of the client's.  With SASL_REFUSED the answer is the reason. */
+/* One token of the client's.  With SASL_REFUSED the answer is the reason, and the refusal is logged. */
 static enum sasl_outcome take_login_token(struct session *session, struct str token, struct buf *answer,
                                           int64_t *ret_lifetime_ms)
 {
@@ -203,7 +212,6 @@ static enum sasl_outcome take_login_token(struct session *session, struct str to
         outcome = SASL_REFUSED;
     if (outcome == SASL_DONE && !set_principal(session, step.user))
         outcome = SASL_BROKEN;
-    end_exchange(login);
     if (outcome == SASL_DONE) {
         *ret_lifetime_ms = begin_lifetime(session, &step);
         login->state = LOGIN_IS_DONE;
@@ -214,6 +222,9 @@ static enum sasl_outcome take_login_token(struct session *session, struct str to
         buf_printf(answer,
                    "Authentication failed during %s due to invalid credentials with SASL mechanism %s",
                    is_renewal(login) ? "re-authentication" : "authentication", login->mechanism->sasl->name);
+    if (outcome == SASL_REFUSED)
+        log_refusal(session, step.user, step.reason != NULL ? str_of(step.reason) : buf_view(answer));
+    end_exchange(login);
     return outcome;
 }
 
@@ -231,7 +242,7 @@ enum frame_verdict login_take_token(struct session *session, struct str token)
     buf_init(&answer, ANSWER_BYTES_MAX);
     outcome = take_login_token(session, token, &answer, &lifetime_ms);
     if (outcome == SASL_REFUSED)
-        login_refuse(session, buf_view(&answer));
+        end_refused(session);
     slot = outcome == SASL_GOES_ON || outcome == SASL_DONE ? conn_slot_open(session->conn) : NULL;
     if (slot != NULL)
         conn_slot_send(slot, &answer, NULL, 0);
@@ -318,7 +329,7 @@ void api_handle_sasl_authenticate(struct call *call)
         response.error_code = KAFKA_SASL_AUTHENTICATION_FAILED;
         response.error_message = buf_view(&answer);
         call_respond(call, &response);
-        login_refuse(session, response.error_message);
+        end_refused(session);
     } else {
         response.auth_bytes = buf_view(&answer);
         call_respond(call, &response);

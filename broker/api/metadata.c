@@ -1,6 +1,7 @@
 /* Metadata: brokers, topics, leaders; creates what is missing where that is asked for and allowed. */
 #include "broker/api/api_metadata.h"
 #include "broker/api/call_access.h"
+#include "broker/api/change_log.h"
 #include "broker/api/handlers.h"
 #include "broker/api/wished_topics.h"
 #include "broker/options.h"
@@ -317,8 +318,10 @@ static void answer_created_topics(struct metadata_intent *intent)
     for (unsigned k = 0; k < missing->count; k++) {
         if (missing->topics[k].error != KAFKA_TOPIC_ALREADY_EXISTS)
             missing->errors[missing->wanted[k]] = missing->topics[k].error;
-        if (missing->topics[k].error == KAFKA_NONE)
+        if (missing->topics[k].error == KAFKA_NONE) {
             created += (uint32_t)missing->topics[k].ret_partition_count;
+            change_log_first_use(missing->call, missing->topics[k].name);
+        }
     }
     throttle_mutate(&missing->call->throttle, created, false); /* never refuses */
     respond_metadata(missing->call, missing->errors);

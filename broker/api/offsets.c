@@ -3,6 +3,7 @@
 #include "broker/api/coordinator_call.h"
 #include "broker/api/handlers.h"
 #include "broker/group/offset_requests.h"
+#include "broker/security/audit.h"
 #include "protocol/error_codes.h"
 
 #include "msg/offset_commit.h"
@@ -103,13 +104,17 @@ static void refuse_delete(struct call *call, int16_t error)
     call_respond(call, &response);
 }
 
-static bool is_some_deleted(const struct offset_delete_response *response)
+static void log_deleted_offsets(const struct call *call, struct str group_id,
+                                const struct offset_delete_response_topic *topic)
 {
-    for (int32_t i = 0; i < response->topics_count; i++)
-        for (int32_t k = 0; k < response->topics[i].partitions_count; k++)
-            if (response->topics[i].partitions[k].error_code == KAFKA_NONE)
-                return true;
-    return false;
+    struct audit_text group, name;
+    int32_t deleted = 0;
+
+    for (int32_t k = 0; k < topic->partitions_count; k++)
+        deleted += topic->partitions[k].error_code == KAFKA_NONE;
+    if (deleted > 0)
+        audit_change(call->principal, "group.offsets.deleted", "group=\"%s\" topic=\"%s\" partitions=%d",
+                     audit_escape(group_id, &group), audit_escape(topic->name, &name), deleted);
 }
 
 static void answer_delete(struct call *call, const void *answer)
@@ -137,8 +142,8 @@ static void answer_delete(struct call *call, const void *answer)
             result->partitions[result->partitions_count++] = (struct offset_delete_response_partition){
                 topic->partitions[k].partition_index, KAFKA_TOPIC_AUTHORIZATION_FAILED};
     }
-    if (is_some_deleted(&response))
-        call_note_change(call, ACL_GROUP, request->group_id);
+    for (int32_t i = 0; i < response.topics_count; i++)
+        log_deleted_offsets(call, request->group_id, &response.topics[i]);
     call_prepare(call, &response);
 }
 

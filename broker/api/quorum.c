@@ -120,8 +120,6 @@ static void answer_update_features(struct metadata_intent *intent)
 
     response->error_code = intent->error;
     response->error_message = intent->error == KAFKA_NONE ? str_null() : str_of(intent->error_text);
-    if (intent->error == KAFKA_NONE && !request->validate_only)
-        call_note_change(change->call, ACL_CLUSTER, ACL_CLUSTER_NAME);
     if (intent->error == KAFKA_NONE && change->call->version < 2) {
         response->results_count = request->feature_updates_count;
         for (int32_t i = 0; i < request->feature_updates_count; i++) {
@@ -178,8 +176,6 @@ static void answer_unregister_broker(struct metadata_intent *intent)
     CALL_RESPONSE(unregister_broker_response, response);
     response.error_code = intent->error;
     response.error_message = intent->error == KAFKA_NONE ? STR_LITERAL("") : str_of(intent->error_text);
-    if (intent->error == KAFKA_NONE)
-        call_note_change(call, ACL_CLUSTER, ACL_CLUSTER_NAME);
     call_respond(call, &response);
 }
 

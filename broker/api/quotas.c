@@ -245,8 +245,6 @@ static void answer_alteration(struct metadata_intent *intent)
     struct quota_alteration *alteration = CONTAINER_OF(intent, struct quota_alteration, intent);
     struct alter_client_quotas_response *response = &alteration->response;
     struct call *call = alteration->call;
-    const struct alter_client_quotas_request *request = call->request;
-    bool changed = false;
 
     for (size_t i = 0; i < alteration->count; i++) {
         const struct metadata_altered_quota *quota = &alteration->quotas[i];
@@ -255,7 +253,6 @@ static void answer_alteration(struct metadata_intent *intent)
         if (alteration->repeated[i].first != i)
             continue;
         response->entries_count++;
-        changed |= quota->error == KAFKA_NONE && !request->validate_only;
         entry->error_code = quota->error;
         entry->error_message = quota->error == KAFKA_NONE ? str_null() : str_of(quota->error_text);
         entry->entity = arena_array(call->arena, (size_t)quota->part_count, sizeof *entry->entity);
@@ -269,8 +266,6 @@ static void answer_alteration(struct metadata_intent *intent)
             entry->entity[k].entity_name = quota->parts[k].name;
         }
     }
-    if (changed)
-        call_note_change(call, ACL_CLUSTER, ACL_CLUSTER_NAME);
     call_respond(call, response);
 }
 

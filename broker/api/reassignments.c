@@ -177,8 +177,6 @@ static void answer_reassignments(struct metadata_intent *intent)
             topic->partitions[k].partition_index = one->partition;
             topic->partitions[k].error_code = one->error;
             topic->partitions[k].error_message = str_of(one->error_text);
-            if (one->error == KAFKA_NONE)
-                call_note_change(call, ACL_TOPIC, one->topic);
         }
     }
     call_respond(call, &response);

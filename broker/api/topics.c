@@ -117,8 +117,6 @@ static bool add_result(struct call *call, struct creation *creation, uint32_t in
     result->error_message = topic->error == KAFKA_NONE ? str_null() : str_of(topic->error_text);
     if (topic->error != KAFKA_NONE)
         return true;
-    if (!creation->request->validate_only)
-        call_note_change(call, ACL_TOPIC, topic->name);
     result->topic_id =
         creation->request->validate_only ? uuid_random() : topic->id; /* as Kafka, though no topic has it */
     if (!call_may(call, ACL_DESCRIBE_CONFIGS, ACL_TOPIC, topic->name)) {
@@ -307,6 +305,7 @@ static bool add_grown(struct call *call, struct sliced *sliced, uint32_t from, u
 {
     struct growth *growth = CONTAINER_OF(sliced, struct growth, sliced);
 
+    (void)call;
     for (uint32_t i = from; i < to; i++) {
         const struct metadata_more_partitions *topic = &growth->topics[i];
         struct create_partitions_response_topic_result *result =
@@ -318,8 +317,6 @@ static bool add_grown(struct call *call, struct sliced *sliced, uint32_t from, u
         result->name = topic->name;
         result->error_code = topic->error;
         result->error_message = topic->error == KAFKA_NONE ? str_null() : str_of(topic->error_text);
-        if (topic->error == KAFKA_NONE && !growth->validate_only)
-            call_note_change(call, ACL_TOPIC, topic->name);
     }
     return true;
 }

@@ -1,5 +1,6 @@
 #include "broker/api/wished_topics.h"
 
+#include "broker/api/change_log.h"
 #include "broker/api/forward.h"
 #include "broker/options.h"
 #include "common/logger.h"
@@ -26,7 +27,9 @@ static void wished_topics_created(struct forwarding *forwarding, int16_t error, 
     for (int32_t i = 0; error == KAFKA_NONE && i < response->topics_count; i++) {
         const struct create_topics_response_creatable_topic_result *topic = &response->topics[i];
 
-        if (topic->error_code != KAFKA_NONE && topic->error_code != KAFKA_TOPIC_ALREADY_EXISTS)
+        if (topic->error_code == KAFKA_NONE)
+            change_log_first_use(forwarding->call, topic->name);
+        else if (topic->error_code != KAFKA_TOPIC_ALREADY_EXISTS)
             LOG_WARN("api.topic.not_created", "topic=\"%.*s\" reason=\"%.*s\"", STR_FORMAT(topic->name),
                      STR_FORMAT(topic->error_message));
     }

@@ -9,9 +9,12 @@
 #include "broker/coordinator/marker.h"
 #include "broker/group/offset_requests.h"
 #include "broker/group/table.h"
+#include "broker/security/audit.h"
 #include "protocol/error_codes.h"
 
 #include "msg/write_txn_markers.h"
+
+#include <inttypes.h>
 
 typedef struct write_txn_markers_request_writable_txn_marker wanted_marker;
 typedef struct write_txn_markers_response_writable_txn_marker_partition_result marker_result;
@@ -34,13 +37,17 @@ struct sent_marker {
     struct shard_request request;
 };
 
-static void note_marked(const struct call *call, const marked_topic *topic)
+/* An operator ends a hanging transaction this way.  The markers of other brokers' coordinators are routine.
+ */
+static void log_markers(const struct call *call, int64_t producer_id, const marked_topic *topic)
 {
+    if (call->env->peers != NULL && call_may(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME))
+        return;
     for (int32_t i = 0; i < topic->partitions_count; i++) {
-        if (topic->partitions[i].error_code == KAFKA_NONE) {
-            call_note_change(call, ACL_TOPIC, topic->name);
-            return;
-        }
+        if (topic->partitions[i].error_code == KAFKA_NONE)
+            audit_change(call->principal, "txn.marker.written",
+                         "topic=\"%.*s\" partition=%d producer_id=%" PRId64, STR_FORMAT(topic->name),
+                         topic->partitions[i].partition_index, producer_id);
     }
 }
 
@@ -56,7 +63,7 @@ static void leave_marking(struct marking *marking)
     }
     for (int32_t i = 0; i < response->markers_count; i++)
         for (int32_t k = 0; k < response->markers[i].topics_count; k++)
-            note_marked(marking->call, &response->markers[i].topics[k]);
+            log_markers(marking->call, response->markers[i].producer_id, &response->markers[i].topics[k]);
     call_respond(marking->call, response);
 }
 

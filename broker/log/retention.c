@@ -139,8 +139,17 @@ int64_t log_expired_bytes(struct log *log, const struct log_config *config)
     return bytes;
 }
 
+/* The segments that one pass deletes for one reason. */
+struct deleted_run {
+    unsigned segments;
+    int64_t bytes;
+    int64_t from_offset;
+    int64_t to_offset; /* exclusive */
+};
+
 /* Before they are taken out.  append_lock. */
-static void note_expired(const struct log *log, unsigned count, int64_t unexpired_from)
+static void note_expired(const struct log *log, unsigned count, int64_t unexpired_from,
+                         struct deleted_run runs[LOG_DELETION_COUNT])
 {
     for (unsigned i = 0; i < count; i++) {
         int64_t end = log_end_of_segment(log, i);
@@ -149,6 +158,34 @@ static void note_expired(const struct log *log, unsigned count, int64_t unexpire
                                                             : LOG_DELETED_BY_SIZE;
 
         log_dir_note_deleted(log->dir, reason, log->segments[i]->size_bytes);
+        if (runs[reason].segments++ == 0)
+            runs[reason].from_offset = log->segments[i]->base_offset;
+        runs[reason].to_offset = end;
+        runs[reason].bytes += log->segments[i]->size_bytes;
+    }
+}
+
+/* No line is left out: a pass writes at most three for a partition, and only the broker's timer starts
+ * passes. */
+static void log_deleted_runs(const struct log *log, const struct log_config *config, int64_t start_offset,
+                             const struct deleted_run runs[LOG_DELETION_COUNT])
+{
+    const struct {
+        const char *name;
+        int64_t value;
+    } limits[LOG_DELETION_COUNT] = {[LOG_DELETED_BY_TIME] = {"retention.ms", config->retention_ms},
+                                    [LOG_DELETED_BY_SIZE] = {"retention.bytes", config->retention_bytes},
+                                    [LOG_DELETED_ON_REQUEST] = {"log-start-offset", start_offset}};
+
+    for (unsigned i = 0; i < LOG_DELETION_COUNT; i++) {
+        struct logger_site site = {0};
+
+        if (runs[i].segments > 0)
+            logger_event(&site, LOGGER_INFO, "log.segments.deleted",
+                         "path=%s reason=%s limit=%" PRId64 " segments=%u bytes=%" PRId64
+                         " from_offset=%" PRId64 " before_offset=%" PRId64,
+                         log->path, limits[i].name, limits[i].value, runs[i].segments, runs[i].bytes,
+                         runs[i].from_offset, runs[i].to_offset);
     }
 }
 
@@ -157,6 +194,8 @@ unsigned log_retain(struct log *log)
     int64_t now_ms = clock_wall_ms(log->env.clock);
     int64_t unexpired_from = 0;
     int64_t high_watermark = log_offsets(log).high_watermark;
+    struct deleted_run runs[LOG_DELETION_COUNT] = {{0}};
+    int64_t old_start = log->start_offset;
     struct segment **expired = NULL;
     struct log_config config;
     unsigned count;
@@ -176,7 +215,7 @@ unsigned log_retain(struct log *log)
     if (count > 0) {
         int64_t start = log->segments[count]->base_offset;
 
-        note_expired(log, count, unexpired_from);
+        note_expired(log, count, unexpired_from, runs);
         if (start > log->start_offset)
             atomic_store(&log->start_offset, start);
         pthread_mutex_lock(&log->state_lock);
@@ -185,6 +224,7 @@ unsigned log_retain(struct log *log)
         expired = log_take_front(log, count);
     }
     pthread_mutex_unlock(&log->append_lock);
+    log_deleted_runs(log, &config, old_start, runs);
     log_discard_segments(log, expired, count);
     pthread_mutex_unlock(&log->files_lock);
     log_expire_producers(log);

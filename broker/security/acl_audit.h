@@ -1,4 +1,4 @@
-/* The audit log: who was refused what, by which rule, and what administrators have changed.
+/* The audit log's lines about ACLs: who was refused what by which rule, and who changed an entry.
  *
  * Threads: any. */
 #ifndef PENSTOCK_BROKER_SECURITY_ACL_AUDIT_H
@@ -6,9 +6,9 @@
 
 #include "broker/security/acl_rules.h"
 
-/* What a request wanted to do, or did. */
+/* What a request wanted to do. */
 struct acl_action {
-    int16_t api_key;
+    int16_t api_key; /* -1: an HTTP request */
     const struct principal *principal;
     enum acl_operation operation;
     enum acl_resource resource;
@@ -21,7 +21,6 @@ bool acl_audit_is_due(const struct acl_action *action, uint64_t generation, int6
                       unsigned *ret_repeated);
 /* NULL: there are no rules. */
 void acl_audit_refusal(const struct acl_action *action, const struct acl_verdict *verdict, unsigned repeated);
-void acl_audit_change(const struct acl_action *action);
 /* An entry was created or deleted. */
 void acl_audit_entry(const struct principal *principal, bool created, const struct acl *acl);
 

@@ -98,10 +98,7 @@ static void audit(const struct authorizer *base, enum acl_outcome outcome, int16
     struct acl_verdict verdict;
     unsigned repeated;
 
-    if (outcome == ACL_CHANGED) {
-        acl_audit_change(&action);
-        return;
-    }
+    (void)outcome;
     if (!acl_audit_is_due(&action, atomic_load(&authorizer_of(base)->generation),
                           clock_monotonic_us(&real_clock) / 1000000, &repeated))
         return;

@@ -13,7 +13,6 @@
 /* How a request ended that the audit log hears of. */
 enum acl_outcome {
     ACL_REFUSED, /* for want of this permission; `name` null: no resource gave it */
-    ACL_CHANGED, /* an administrator has made this change */
 };
 
 /* Decides; embedded by whoever knows the rules.  Must not block. */

@@ -25,7 +25,11 @@ enum sasl_outcome {
 struct sasl_step {
     struct buf *answer; /* to append to: for the client.  With SASL_REFUSED why, or nothing: the usual text */
     int64_t now_ms;     /* of the wall clock */
-    struct str user;    /* with SASL_DONE; lives as long as exchange and token */
+    /* With SASL_DONE who the client is; with SASL_REFUSED who it claimed to be, or null.  Lives as long as
+     * exchange and token. */
+    struct str user;
+    const char *reason;  /* with SASL_REFUSED: for the log alone, valid until the exchange ends.  NULL: the
+                            answer says it */
     int64_t valid_to_ms; /* with SASL_DONE: when what it has shown expires; 0: never */
 };
 

@@ -62,6 +62,8 @@ static enum sasl_outcome plain_step(struct sasl_exchange *exchange, struct str t
     struct str parts[PART_COUNT + 1];
     unsigned count = split_token(token, parts);
 
+    /* In a token of another shape the second part may be the password. */
+    step->user = count == PART_COUNT ? parts[1] : str_null();
     if (count != PART_COUNT)
         buf_printf(step->answer, "Invalid SASL/PLAIN response: expected %d tokens, got %u", PART_COUNT,
                    count);
@@ -74,8 +76,8 @@ static enum sasl_outcome plain_step(struct sasl_exchange *exchange, struct str t
     else if (parts[0].length > 0 && !str_equal(parts[0], parts[1]))
         buf_append_text(step->answer, SASL_OTHER_USER);
     else
-        step->user = parts[1];
-    return str_is_null(step->user) ? SASL_REFUSED : SASL_DONE;
+        return SASL_DONE;
+    return SASL_REFUSED;
 }
 
 static void plain_end(struct sasl_exchange *exchange)

@@ -32,10 +32,16 @@ static enum sasl_outcome challenge(struct scram_exchange *exchange, struct str t
     enum pst_status status = scram_server_begin(server, scram->kind, token);
 
     exchange->challenged = true;
-    if (status != PST_OK)
+    if (status != PST_OK) {
+        step->reason = "the client's first message is malformed";
         return outcome_of(status, SASL_REFUSED);
-    if (server->with_token || !scram_accounts_find(scram->accounts, scram->kind, server->user, &account))
+    }
+    step->user = server->user;
+    if (server->with_token || !scram_accounts_find(scram->accounts, scram->kind, server->user, &account)) {
+        step->reason = server->with_token ? "delegation tokens are not supported"
+                                          : "the user has no password for this mechanism";
         return SASL_REFUSED;
+    }
     if (server->as_other_user) {
         buf_append_text(step->answer, SASL_OTHER_USER);
         return SASL_REFUSED;
@@ -49,11 +55,18 @@ static enum sasl_outcome challenge(struct scram_exchange *exchange, struct str t
 static enum sasl_outcome scram_step(struct sasl_exchange *base, struct str token, struct sasl_step *step)
 {
     struct scram_exchange *exchange = CONTAINER_OF(base, struct scram_exchange, base);
+    enum pst_status status;
 
     if (!exchange->challenged)
         return challenge(exchange, token, step);
     step->user = exchange->server.user;
-    return outcome_of(scram_server_verify(&exchange->server, token, step->answer), SASL_DONE);
+    status = scram_server_verify(&exchange->server, token, step->answer);
+    if (exchange->server.repeated_nonce)
+        step->reason = "the client repeats its nonce, as librdkafka 2.0.2 and its kcat do: upgrade "
+                       "librdkafka, or use PLAIN over TLS";
+    else if (status != PST_OK)
+        step->reason = status == PST_DENIED ? "wrong password" : "the client's last message is malformed";
+    return outcome_of(status, SASL_DONE);
 }
 
 static void scram_end(struct sasl_exchange *base)
