@@ -1,5 +1,5 @@
 """The log says who deleted or changed what, and why a login failed.  It keeps secrets, and no client can forge or flood it."""
-import base64, hashlib, json, struct
+import base64, hashlib, json, re, struct
 from messages import ask
 from penstock import *
 
@@ -132,11 +132,11 @@ def a_client_cannot_flood_the_log():
 
 
 def json_lines_keep_their_fields_and_no_acl_is_said_to_change():
-    other = Broker("json", SASL + ["penstock.log.format=json", "super.users=User:ANONYMOUS",
+    other = Broker("json", SASL + ["penstock.logger.format=json", "super.users=User:ANONYMOUS",
                                    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"])
     with open(other.log, "wb") as out:
         other.process = subprocess.Popen(other.command(), stdout=out, stderr=out)
-    events = lambda name: [one for one in map(json.loads, other.text().split("\n")[:-1]) if one["event"] == name]
+    events = lambda name: [one for one in map(json.loads, re.findall(r"^(\{.*)\n", other.text(), re.M)) if one["event"] == name]
     other.port = int(wait_for(lambda: events("daemon.ready"), "the start", 60)[0]["address"].rsplit(":", 1)[1])
     assert other.client().create_topic("2024")[0] == 0
     ask(other.client(), "AlterUserScramCredentials", 0, {"upsertions": [

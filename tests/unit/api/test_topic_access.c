@@ -249,7 +249,7 @@ static void settings_are_refused_with_the_error_of_their_resource(void **state)
 
         ask(f, api_handle_describe_configs, ACL_DESCRIBE_CONFIGS, &description, sizeof answer.described);
         assert_int_equal(answer.described.results[0].error_code, rows[i].error);
-        ask(f, api_handle_incremental_alter_configs, ACL_ALTER_CONFIGS, &alteration, sizeof answer.altered);
+        ask(f, api_handle_alter_configs, ACL_ALTER_CONFIGS, &alteration, sizeof answer.altered);
         assert_int_equal(answer.altered.responses[0].error_code, rows[i].error);
     }
 }
