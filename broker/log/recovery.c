@@ -3,6 +3,7 @@
 #include "broker/log/listing.h"
 #include "broker/log/log_dir.h"
 #include "broker/log/log_internal.h"
+#include "broker/log/old_format.h"
 #include "broker/log/swap.h"
 #include "common/logger.h"
 #include "protocol/record_batch.h"
@@ -99,15 +100,8 @@ static enum pst_status scan_batch(struct scan *scan, bool verify)
     struct record_batch_info info;
     enum pst_status status = segment_read_header(segment, scan->position, segment->size_bytes, true, &info);
 
-    if (status == PST_CORRUPT && info.magic < RECORD_BATCH_MAGIC) {
-        uint8_t raw[17] = {0};
-
-        /* a whole old message: length sane, offset in place */
-        if (scan->position == 0 && read_exactly(segment, 0, raw, sizeof raw) == PST_OK &&
-            load_be32(raw + 8) >= 14 && load_be32(raw + 8) <= (uint64_t)segment->size_bytes &&
-            (int64_t)load_be64(raw) >= segment->base_offset)
-            scan->old_magic = true;
-    }
+    if (status == PST_CORRUPT && old_format_is_at(segment->path, scan->position))
+        scan->old_magic = true;
     if (status != PST_OK)
         return status;
     if (info.base_offset < scan->next_offset || info.last_offset < info.base_offset ||
@@ -330,9 +324,11 @@ static char *refusal(const struct segment *segment)
     char *text;
 
     return asprintf(&text,
-                    "%s holds messages of an old format (magic 0 or 1), which Penstock does not read; let "
-                    "Kafka 3.x "
-                    "convert it, the file is unchanged",
+                    "%s holds messages of format 0 or 1 (before Kafka 0.11), which Penstock does not read. "
+                    "The file is "
+                    "sound and unchanged: start Apache Kafka on this directory, and copy the topic with "
+                    "MirrorMaker or "
+                    "remove the old records with kafka-delete-records",
                     segment->path) < 0
                ? NULL
                : text;
@@ -471,6 +467,23 @@ static unsigned first_to_verify(const struct log *log, int64_t recovery_point)
         !producer_snapshot_exists(log->path, recovery_point))
         first--;
     return first;
+}
+
+/* Recovery reads only the last segments.  Old messages are the oldest of a log, or the oldest that Kafka's
+ * cleaner has not rewritten, so two more reads find them. */
+static bool has_old_closed_segment(struct scan *scan, const struct log_opening *opening)
+{
+    const struct log *log = scan->log;
+    unsigned first = log_segment_index(log, opening->log_start_checkpoint);
+    unsigned dirty = log_segment_index(log, opening->cleaner_checkpoint);
+
+    scan->segment = log->segments[first];
+    scan->old_magic = scan->segment->sealed && old_format_is_at(scan->segment->path, 0);
+    if (!scan->old_magic && dirty > first) {
+        scan->segment = log->segments[dirty];
+        scan->old_magic = scan->segment->sealed && old_format_is_at(scan->segment->path, 0);
+    }
+    return scan->old_magic;
 }
 
 static enum pst_status recover_segments(struct scan *scan, const struct log_opening *opening)
@@ -634,7 +647,7 @@ enum pst_status log_recover(struct log *log, const struct log_opening *opening, 
     atomic_store(&log->cleaned_offset, opening->cleaner_checkpoint);
     scan.next_offset = log->segments[0]->base_offset;
     if (listing.count > 0)
-        status = recover_segments(&scan, opening);
+        status = has_old_closed_segment(&scan, opening) ? PST_CORRUPT : recover_segments(&scan, opening);
     if (scan.old_magic)
         *ret_text = refusal(scan.segment);
     free(scan.batch);

@@ -10,6 +10,10 @@ from txn_questions import transactions
 API_KEYS = {message.name[:-len("Request")]: int(message.key) for message in MESSAGES.values()
             if message.kind == "request"}
 NO_ID, UNKNOWN_ID = "A" * 22, "x" * 21 + "A"
+# Penstock also serves the versions below these, which Kafka 4 cannot be asked in: test_old_clients.py has them.
+KAFKA_4_OLDEST = {"OffsetCommit": 2, "OffsetFetch": 1, "CreateTopics": 2, "DeleteTopics": 1, "DescribeConfigs": 1,
+                  "ListOffsets": 1, "DescribeAcls": 1, "CreateAcls": 1, "DeleteAcls": 1, "DescribeLogDirs": 1,
+                  "AlterReplicaLogDirs": 1}
 LAST_INT64 = (1 << 63) - 1
 
 
@@ -31,7 +35,7 @@ class Asker:
         return ask(self.client, api, version, values)
 
     def versions(self, api, least=0, most=99):
-        return [v for v in self.served.get(API_KEYS[api], ()) if least <= v <= most]
+        return [v for v in self.served.get(API_KEYS[api], ()) if max(least, KAFKA_4_OLDEST.get(api, 0)) <= v <= most]
 
     def plain(self, value, field="", sort=True):
         """The answer as what can be compared; most lists come out of sets, in no order."""
@@ -1049,6 +1053,7 @@ def answers(port):
 GENERAL_TEXT = "This most likely occurs because of a request being malformed by the client library"
 # Where Penstock answers otherwise on purpose: question, place in the answer, why.
 OTHERWISE = [
+    (r"segment\.bytes=14$", r"", "a size that Kafka 3 took is raised to the minimum"),
     (r"Produce \d+: (an unknown codec|garbage as gzip)", r"", "INVALID_RECORD; Kafka says UNKNOWN_SERVER_ERROR"),
     (r"Produce \d+: records out of order", r"", "refused; Kafka appends records nobody can find by their offsets"),
     (r"Produce \d+: log append time claimed there", r"rrors|errorMessage", "one text for the batch"),

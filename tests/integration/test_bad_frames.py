@@ -35,8 +35,8 @@ GARBAGE = [
     ("an unknown API", frame(HEADER(4242, 0)), "unknown api key"),
     ("API -1", frame(HEADER(-1, 0)), "unknown api key"),
     ("an API between brokers", frame(HEADER(4, 0)), "unknown api key"),
-    ("a version to come", frame(HEADER(3, 99)), "version not served"),
-    ("a version of old", frame(HEADER(1, 0)), "version not served"),
+    ("a version to come", frame(HEADER(3, 99)), "too new"),
+    ("a version of old", frame(HEADER(1, 0)), "too old"),
     ("a count of two billion", frame(HEADER(3, 1) + struct.pack(">i", 2000000000)), "body"),
 ]
 

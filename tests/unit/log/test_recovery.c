@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include <cmocka.h>
+#include <zlib.h>
 
 static const struct batch_spec plain = {.count = 3, .value_bytes = 20, .timestamp_ms = FIXTURE_NOW_MS};
 static const char first_log[] = "00000000000000000000.log";
@@ -309,6 +310,7 @@ static void an_old_message_format_is_refused_and_its_file_left_alone(void **stat
     (void)state;
     store_be32(old + 8, 28);
     old[16] = 1; /* magic */
+    store_be32(old + 12, (uint32_t)crc32(0, old + 16, sizeof old - 16));
     log_fixture_init(&fixture);
     assert_int_equal(posix_files.mkdir(fixture.path, 0755), 0);
     file_put(path_in(fixture.path, first_log), old, sizeof old);
