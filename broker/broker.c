@@ -3,6 +3,7 @@
 #include "broker/admin/bookmarks.h"
 #include "broker/admin/http.h"
 #include "broker/admin/routes.h"
+#include "broker/admin/series.h"
 #include "broker/api/fetch_session.h"
 #include "broker/cluster_options.h"
 #include "broker/coordinator/coordinator.h"
@@ -238,6 +239,8 @@ static enum pst_status start_parts(struct broker *broker, struct buf *messages)
         return status;
     readiness_update(&broker->api, &broker->health);
     broker->health.state = HEALTH_SERVING;
+    if (broker->http != NULL)
+        broker->admin.series = series_start(&broker->admin);
     http_server_serve(broker->http, &broker->admin);
     return PST_OK;
 }
@@ -345,6 +348,7 @@ enum pst_status broker_stop(struct broker *broker)
     if (broker->api.logs != NULL)
         log_manager_hurry(broker->api.logs);
     http_server_shut(broker->http);
+    series_stop(broker->admin.series);
     network_stop(&broker->network);
     replica_moves_stop(broker->api.moves);
     coordinator_stop(broker->api.txns); /* it asks the control thread for producer ids */

@@ -5,11 +5,13 @@
 struct api_env;
 struct bookmarks;
 struct network;
+struct series;
 
 struct admin {
     struct api_env *api;
     struct network *network;
     struct bookmarks *bookmarks;
+    struct series *series; /* NULL: the charts are empty */
 };
 
 #endif

@@ -6,6 +6,7 @@
 #include "broker/api/session.h"
 #include "broker/net/conn.h"
 #include "broker/network.h"
+#include "broker/security/audit.h"
 
 #include <inttypes.h>
 #include <semaphore.h>
@@ -152,6 +153,7 @@ void answer_connections(struct http_call *call)
 /* ---- closing one ---- */
 
 struct conn_end {
+    struct http_call *call;
     uint64_t id;
     bool found;
 };
@@ -162,6 +164,7 @@ static bool close_if_it_is(struct conn *conn, void *arg)
 
     end->found = conn_facts(conn).id == end->id && !conn_facts(conn).inside;
     if (end->found) {
+        audit_change(end->call->principal, "conn.closed_by_operator", "peer=%s", conn_peer(conn));
         conn_set_fate(conn, CONN_FATE_OPERATOR);
         conn_close(conn, "an operator closed it");
     }
@@ -176,7 +179,7 @@ void answer_close_connection(struct http_call *call)
     if (!api_require_cluster(call, ACL_ALTER))
         return;
     if (read_place(call->values[0], &place) && place.loop < network_loops(network) && place.id > 0) {
-        struct conn_end end = {.id = (uint64_t)place.id};
+        struct conn_end end = {.call = call, .id = (uint64_t)place.id};
 
         visit_loop(network->loops[place.loop], place.id - 1, close_if_it_is, &end);
         if (end.found) {

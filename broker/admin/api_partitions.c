@@ -51,14 +51,14 @@ static int64_t oldest_time(struct log *log, const struct log_offsets *offsets)
     return timestamp_ms;
 }
 
-static void put_log(struct buf *to, struct log *log, int64_t now_ms)
+static void put_log(struct buf *to, struct log *log, int64_t now_ms, bool shows_dir)
 {
     struct log_offsets offsets = log_offsets(log);
 
     json_put_number(to, "start", offsets.start);
     json_put_number(to, "end", offsets.end);
     json_put_number(to, "bytes", log_size_bytes(log));
-    json_put_text(to, "dir", str_of(log_dir_path(log_dir_of(log))));
+    json_put_text(to, "dir", shows_dir ? str_of(log_dir_path(log_dir_of(log))) : str_null());
     json_put_bool(to, "online", !log_is_offline(log));
     json_put_known(to, "oldest_ms", oldest_time(log, &offsets));
     json_put_known(to, "newest_ms", log_newest_time(log));
@@ -91,7 +91,8 @@ static void put_partition_facts(struct http_call *call, const struct metadata_im
     if (registry_find(call->admin->api->registry, metadata_topic_name(topic), index, &partition) == PST_OK)
         log = partition_enter_any(partition, &visit);
     if (log != NULL) {
-        put_log(&call->answer, log, clock_wall_ms(call->admin->api->clock));
+        put_log(&call->answer, log, clock_wall_ms(call->admin->api->clock),
+                api_may_cluster(call, ACL_DESCRIBE));
         partition_leave(partition, visit);
     } else {
         put_no_log(&call->answer,
@@ -151,6 +152,13 @@ static bool read_wanted_count(struct http_call *call, int64_t *ret)
     return api_body_end(call, &reader);
 }
 
+static bool has_last_partition(const struct metadata_image *image, const void *arg)
+{
+    const struct create_partitions_request_topic *topic = arg;
+
+    return metadata_has_partition(image, topic->name, topic->count - 1);
+}
+
 void answer_more_partitions(struct http_call *call)
 {
     struct create_partitions_request_topic topic;
@@ -175,6 +183,7 @@ void answer_more_partitions(struct http_call *call)
     } else if (response.results[0].error_code != KAFKA_NONE) {
         http_kafka_problem(call, response.results[0].error_code, response.results[0].error_message, "count");
     } else {
+        api_await_change(call, has_last_partition, &topic);
         json_open(&call->answer, NULL, '{');
         json_put_number(&call->answer, "partitions", count);
         json_close(&call->answer, '}');

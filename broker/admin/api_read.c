@@ -9,8 +9,11 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define ITEMS_AT_FIRST 256u
+#define CHANGE_POLL_US 5000
+#define NO_KAFKA_API   (-1) /* the audit log prints api=HTTP */
 
 /* ---- parameters ---- */
 
@@ -38,9 +41,7 @@ bool api_segment_number(struct http_call *call, unsigned index, int64_t max, int
 
 bool api_flag(const struct http_call *call, const char *name)
 {
-    struct str text = http_query_find(&call->query, name);
-
-    return str_equal_text(text, "1") || str_equal_text(text, "true");
+    return http_query_flag(&call->query, name);
 }
 
 /* ---- bodies ---- */
@@ -98,6 +99,24 @@ const struct metadata_image *api_image(struct http_call *call)
     return NULL;
 }
 
+bool api_await_change(const struct http_call *call,
+                      bool (*is_visible)(const struct metadata_image *image, const void *arg),
+                      const void *arg)
+{
+    const struct api_env *env = call->admin->api;
+    int64_t end_us = clock_monotonic_us(env->clock) + API_CHANGE_WAIT_MS * INT64_C(1000);
+
+    for (;;) {
+        const struct metadata_image *image = metadata_acquire(env->metadata);
+        bool visible = is_visible(image, arg);
+
+        metadata_release(image);
+        if (visible || env->peers == NULL || clock_monotonic_us(env->clock) >= end_us)
+            return visible;
+        usleep(CHANGE_POLL_US);
+    }
+}
+
 /* ---- permissions ---- */
 
 bool api_may(const struct http_call *call, enum acl_operation operation, enum acl_resource resource,
@@ -111,6 +130,13 @@ bool api_may_cluster(const struct http_call *call, enum acl_operation operation)
     return api_may(call, operation, ACL_CLUSTER, ACL_CLUSTER_NAME);
 }
 
+void api_audit_refusal(const struct http_call *call, enum acl_operation operation, enum acl_resource resource,
+                       struct str name)
+{
+    authorizer_audit(call->admin->api->authorizer, ACL_REFUSED, NO_KAFKA_API, call->principal, operation,
+                     resource, name);
+}
+
 bool api_require(struct http_call *call, enum acl_operation operation, enum acl_resource resource,
                  struct str name)
 {
@@ -120,6 +146,7 @@ bool api_require(struct http_call *call, enum acl_operation operation, enum acl_
 
     if (api_may(call, operation, resource, name))
         return true;
+    api_audit_refusal(call, operation, resource, name);
     http_problem(call, 403, kafka_error_name(error), NULL, "%.*s needs the permission %s for %s '%.*s'",
                  STR_FORMAT(call->principal->name), acl_code_name(ACL_FIELD_OPERATION, operation),
                  acl_code_name(ACL_FIELD_RESOURCE, resource), STR_FORMAT(name));

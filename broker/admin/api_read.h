@@ -39,6 +39,14 @@ void api_body_unknown(struct json_reader *reader);
 /* The newest state of the cluster, valid until the call has ended.  NULL: out of memory, and it has. */
 const struct metadata_image *api_image(struct http_call *call);
 
+/* In a cluster, a change reaches this broker's metadata a moment after the controller has confirmed it. Waits
+ * for up to API_CHANGE_WAIT_MS until `is_visible` says that it has; false: it has not.  Never ends the call.
+ */
+#define API_CHANGE_WAIT_MS 5000
+bool api_await_change(const struct http_call *call,
+                      bool (*is_visible)(const struct metadata_image *image, const void *arg),
+                      const void *arg);
+
 /* ---- permissions: those of Kafka's clients ---- */
 
 /* For what is left out of an answer. */
@@ -46,7 +54,10 @@ bool api_may(const struct http_call *call, enum acl_operation operation, enum ac
              struct str name);
 /* The cluster as a whole. */
 bool api_may_cluster(const struct http_call *call, enum acl_operation operation);
-/* 403 otherwise, whether there is such a thing or not. */
+/* Writes the audit line for a refusal. */
+void api_audit_refusal(const struct http_call *call, enum acl_operation operation, enum acl_resource resource,
+                       struct str name);
+/* 403 and an audit line otherwise, whether there is such a thing or not. */
 bool api_require(struct http_call *call, enum acl_operation operation, enum acl_resource resource,
                  struct str name);
 bool api_require_cluster(struct http_call *call, enum acl_operation operation);

@@ -10,20 +10,10 @@
 #include "broker/metadata/image.h"
 #include "broker/topic/registry.h"
 
-#include <stdio.h>
-
 #define VALUE_BYTES     4096
 #define VALUE_BYTES_MAX (1 << 20)
 
 /* ---- the partitions ---- */
-
-static bool wants_partition(struct str wanted, int32_t partition)
-{
-    char text[16];
-
-    snprintf(text, sizeof text, "%d", (int)partition);
-    return wanted.length == 0 || str_list_has(wanted, str_of(text));
-}
 
 /* All there is for consumers; false: the partition cannot be read. */
 static bool measure_source(struct search *search, struct search_source *source)
@@ -45,10 +35,13 @@ static bool measure_source(struct search *search, struct search_source *source)
     return log != NULL;
 }
 
-static bool add_sources(struct search *search, const struct metadata_topic *topic, struct str wanted)
+static bool add_sources(struct search *search, const struct metadata_topic *topic)
 {
     struct http_call *call = search->call;
 
+    search->topic_id = topic->id;
+    search->partition_count = topic->partition_count;
+    search->wanted = http_query_find(&call->query, "partition");
     search->sources = arena_array(call->arena, (size_t)topic->partition_count, sizeof search->sources[0]);
     if (search->sources == NULL) {
         api_no_memory(call);
@@ -58,7 +51,7 @@ static bool add_sources(struct search *search, const struct metadata_topic *topi
         struct search_source *source = &search->sources[search->source_count];
 
         *source = (struct search_source){.partition = i, .returned = -1};
-        if (!wants_partition(wanted, i))
+        if (!search_wants_partition(search, i))
             continue;
         if (measure_source(search, source))
             search->source_count++;
@@ -100,9 +93,24 @@ static void resume_source(const struct search *search, struct search_source *sou
         source->low = offset;
 }
 
+/* Takes the ",4-" off the end of a follower's places: the partitions from 4 on did not exist then. */
+static int64_t take_first_new(struct str *places)
+{
+    const char *comma = places->length == 0 ? NULL : memrchr(places->at, ',', places->length);
+    size_t length = comma == NULL ? 0 : (size_t)(comma - places->at);
+    int64_t first;
+
+    if (comma == NULL || places->at[places->length - 1] != '-' ||
+        !str_parse_i64(str_of_bytes(comma + 1, places->length - length - 2), &first))
+        return INT64_MAX;
+    places->length = length;
+    return first;
+}
+
 /* "0=12,3=7" as an earlier answer gave it, partitions ascending: the others are done. */
 static bool resume_sources(struct search *search, struct str places)
 {
+    int64_t first_new = take_first_new(&places);
     struct str rest = str_items(places);
     struct resume_place place = {.partition = -1};
     struct str text;
@@ -117,7 +125,8 @@ static bool resume_sources(struct search *search, struct str places)
             if (!read_resume_place(text, &place) || place.partition <= before)
                 return false;
         }
-        resume_source(search, source, place.partition == source->partition ? place.offset : done);
+        if (source->partition < first_new)
+            resume_source(search, source, place.partition == source->partition ? place.offset : done);
     }
     return true;
 }
@@ -231,8 +240,7 @@ void answer_records(struct http_call *call)
         !api_require(call, ACL_READ, ACL_TOPIC, search.topic))
         return;
     topic = api_topic(call);
-    if (topic == NULL || !add_sources(&search, topic, http_query_find(&call->query, "partition")) ||
-        !read_places(&search) || !read_filter(&search))
+    if (topic == NULL || !add_sources(&search, topic) || !read_places(&search) || !read_filter(&search))
         return;
     search.limit = (uint32_t)limit;
     search.bytes_max = (size_t)bytes_max;

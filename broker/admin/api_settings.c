@@ -189,6 +189,7 @@ void answer_broker_settings(struct http_call *call)
 
 struct wanted_changes {
     change at[CHANGES_MAX];
+    bool reset_for_all[CHANGES_MAX]; /* the change removes the default of all brokers */
     int32_t count;
     bool execute; /* else it is only said what would happen */
 };
@@ -300,6 +301,7 @@ static bool ask_to_alter(struct http_call *call, struct owner owner, struct want
         int where = wanted->at[i].config_operation == OP_DELETE && known != NULL &&
                     known->config_source == OF_ALL_BROKERS;
 
+        wanted->reset_for_all[i] = where == 1;
         resources[where].configs[resources[where].configs_count++] = wanted->at[i];
     }
     message_init(&incremental_alter_configs_request_schema, &request);
@@ -338,11 +340,43 @@ static void foresee(struct arena *arena, setting *known, const change *one, enum
     }
 }
 
+struct made_changes {
+    struct owner owner;
+    const struct wanted_changes *wanted;
+};
+
+static struct str stored_value(const struct metadata_image *image, enum metadata_resource type,
+                               struct str resource, struct str name)
+{
+    return metadata_config_get(metadata_configs_find(image, type, resource), name);
+}
+
+static bool has_changes(const struct metadata_image *image, const void *arg)
+{
+    const struct made_changes *made = arg;
+
+    for (int32_t i = 0; i < made->wanted->count; i++) {
+        const change *one = &made->wanted->at[i];
+        struct str value = stored_value(image, made->owner.type, made->owner.name, one->name);
+
+        if (one->config_operation == OP_SET) {
+            if (str_is_null(value) || !str_equal(value, one->value))
+                return false;
+        } else if (!str_is_null(made->wanted->reset_for_all[i]
+                                    ? stored_value(image, made->owner.type, STR_LITERAL(""), one->name)
+                                    : value)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static void change_settings(struct http_call *call, struct owner owner)
 {
     struct wanted_changes *wanted = arena_alloc_zero(call->arena, sizeof *wanted);
     struct describe_configs_response settings;
     struct retention_plan plan = {0};
+    bool is_visible;
 
     if (wanted == NULL) {
         api_no_memory(call);
@@ -364,7 +398,10 @@ static void change_settings(struct http_call *call, struct owner owner)
             call, owner.type == METADATA_RESOURCE_TOPIC ? owner.name : str_null(), &plan);
     if (!ask_to_alter(call, owner, wanted, &settings))
         return;
-    if (wanted->execute && !fetch_settings(call, owner, &settings))
+    is_visible =
+        wanted->execute && (call->admin->api->peers == NULL ||
+                            api_await_change(call, has_changes, &(struct made_changes){owner, wanted}));
+    if (is_visible && !fetch_settings(call, owner, &settings))
         return;
     json_open(&call->answer, NULL, '{');
     json_open(&call->answer, "settings", '[');
@@ -373,7 +410,7 @@ static void change_settings(struct http_call *call, struct owner owner)
 
         if (known == NULL)
             continue;
-        if (!wanted->execute)
+        if (!is_visible)
             foresee(call->arena, known, &wanted->at[i], owner.type);
         put_setting(call, known, owner.type);
     }

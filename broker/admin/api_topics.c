@@ -48,7 +48,8 @@ static void put_topic(struct http_call *call, const struct metadata_topic *topic
     json_put_number(to, "records_at_most", facts.records_at_most);
     json_put_real(to, "records_per_s", series_topic_rate(call->series, &topic->id));
     json_put_known(to, "written_ms", topic_written_ms(registry, topic));
-    if (topic_log_config(registry, topic, &config)) {
+    if (api_may(call, ACL_DESCRIBE_CONFIGS, ACL_TOPIC, metadata_topic_name(topic)) &&
+        topic_log_config(registry, topic, &config)) {
         json_put_text(to, "cleanup", str_of(cleanup_policy(&config)));
         json_put_number(to, "retention_ms", config.retention_ms);
         json_put_number(to, "retention_bytes", config.retention_bytes);
@@ -249,6 +250,25 @@ static const char *wrong_field_of(int16_t error)
     }
 }
 
+static bool has_topic_id(const struct metadata_image *image, const void *id)
+{
+    return metadata_topic_find_by_id(image, id) != NULL;
+}
+
+static bool lacks_topic_id(const struct metadata_image *image, const void *id)
+{
+    return !has_topic_id(image, id);
+}
+
+/* The controller has created the topic, but this broker cannot describe it. */
+static void respond_accepted(struct http_call *call, struct str name)
+{
+    json_open(&call->answer, NULL, '{');
+    json_put_text(&call->answer, "name", name);
+    buf_append_text(&call->answer, "}\n");
+    http_respond(call, 202, API_JSON);
+}
+
 void answer_create_topic(struct http_call *call)
 {
     struct create_topics_request_creatable_topic topic;
@@ -282,12 +302,13 @@ void answer_create_topic(struct http_call *call)
                            wrong_field_of(response.topics[0].error_code));
         return;
     }
+    api_await_change(call, has_topic_id, &response.topics[0].topic_id);
     image = api_image(call);
     if (image == NULL)
         return;
-    made = metadata_topic_find(image, topic.name);
-    if (made == NULL) /* somebody has deleted it */
-        http_kafka_problem(call, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, str_null(), NULL);
+    made = metadata_topic_find_by_id(image, &response.topics[0].topic_id);
+    if (made == NULL)
+        respond_accepted(call, topic.name);
     else
         respond_topic(call, made, 201);
 }
@@ -296,17 +317,23 @@ void answer_delete_topic(struct http_call *call)
 {
     struct delete_topics_request request;
     struct delete_topics_response response;
+    const struct metadata_image *image = metadata_acquire(call->admin->api->metadata);
+    const struct metadata_topic *topic = metadata_topic_find(image, call->values[0]);
+    struct uuid id = topic == NULL ? (struct uuid){0} : topic->id;
 
+    metadata_release(image);
     message_init(&delete_topics_request_schema, &request);
     request.topic_names = &call->values[0];
     request.topic_names_count = 1;
     request.timeout_ms = TIMEOUT_MS;
     if (!ask_or_fail(call, API_DELETE_TOPICS, 5, &request, &response))
         return;
-    if (response.responses_count != 1)
+    if (response.responses_count != 1) {
         http_problem(call, 500, NULL, NULL, "the broker answered for %d topics", response.responses_count);
-    else if (response.responses[0].error_code != KAFKA_NONE)
+    } else if (response.responses[0].error_code != KAFKA_NONE) {
         http_kafka_problem(call, response.responses[0].error_code, response.responses[0].error_message, NULL);
-    else
-        http_respond(call, 204, "application/json");
+    } else {
+        api_await_change(call, lacks_topic_id, &id);
+        http_respond(call, 204, API_JSON);
+    }
 }

@@ -66,7 +66,7 @@ static enum pst_status send_request(int fd, const struct api *api, int16_t versi
     const struct request_header header = {.api_key = api->key,
                                           .api_version = version,
                                           .correlation_id = CORRELATION_ID,
-                                          .client_id = STR_LITERAL("console")};
+                                          .client_id = STR_LITERAL(HTTP_CLIENT_ID)};
     struct buf frame;
     enum pst_status status;
 

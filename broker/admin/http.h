@@ -2,18 +2,13 @@
  *
  * It is there first, so that a recovery can be watched, and last.  It has a thread of its own, and workers
  * for what takes longer: a slow reader or a long answer delays neither other requests nor clients of the
- * broker.  Requests are bounded: 8 KB of headers, HTTP_BODY_BYTES_MAX of body, HTTP_CONNECTIONS_MAX
- * connections, 10 s without a byte. */
+ * broker.  http_connections.h has the limits of size and time. */
 #ifndef PENSTOCK_BROKER_ADMIN_HTTP_H
 #define PENSTOCK_BROKER_ADMIN_HTTP_H
 
 #include "broker/options.h"
 #include "common/buf.h"
 #include "common/status.h"
-
-#define HTTP_BODY_BYTES_MAX  (2u << 20)
-#define HTTP_CONNECTIONS_MAX 64u
-#define HTTP_SEARCHES_MAX    2u
 
 struct admin;
 struct health;

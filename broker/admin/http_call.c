@@ -1,4 +1,5 @@
 #include "broker/admin/http_internal.h"
+#include "broker/admin/http_quota.h"
 #include "broker/admin/metric_text.h"
 #include "common/clock.h"
 #include "common/compress.h"
@@ -6,6 +7,7 @@
 
 #include <event2/buffer.h>
 #include <event2/event.h>
+#include <event2/http_struct.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -60,6 +62,7 @@ static const struct {
     {404, "Not Found"},
     {405, "Method Not Allowed"},
     {409, "Conflict"},
+    {410, "Gone"},
     {413, "Content Too Large"},
     {415, "Unsupported Media Type"},
     {421, "Misdirected Request"},
@@ -104,6 +107,20 @@ static const char *method_name(enum http_method method)
     return "";
 }
 
+/* libevent would send the body of a response to HEAD, and no Content-Length. */
+static void put_body(struct http_exchange *exchange)
+{
+    char length[24];
+
+    if (!exchange->head_only) {
+        give_away(exchange->server, &exchange->call.answer,
+                  evhttp_request_get_output_buffer(exchange->request));
+    } else if (exchange->status != 304) {
+        snprintf(length, sizeof length, "%zu", exchange->call.answer.length);
+        evhttp_add_header(evhttp_request_get_output_headers(exchange->request), "Content-Length", length);
+    }
+}
+
 static void respond(struct http_exchange *exchange)
 {
     const struct http_route *route = exchange->call.route;
@@ -117,8 +134,7 @@ static void respond(struct http_exchange *exchange)
             evhttp_send_reply_end(exchange->request);
         } else {
             put_headers(exchange);
-            give_away(exchange->server, &exchange->call.answer,
-                      evhttp_request_get_output_buffer(exchange->request));
+            put_body(exchange);
             evhttp_send_reply(exchange->request, exchange->status, reason_of(exchange->status), NULL);
         }
     }
@@ -137,6 +153,7 @@ static void respond_now(struct mail *mail)
     const struct timeval delay = {.tv_usec = LATE_US};
     struct http_exchange *exchange = CONTAINER_OF(mail, struct http_exchange, end_mail);
 
+    http_exchange_handled(exchange);
     if (exchange->late)
         exchange->late_event = evtimer_new(exchange->server->base, on_late, exchange);
     if (exchange->late_event == NULL || evtimer_add(exchange->late_event, &delay) != 0) {
@@ -153,6 +170,11 @@ static void begin_now(struct mail *mail)
     if (exchange->request == NULL)
         return;
     put_headers(exchange);
+    /* HTTP/1.0 has no chunks: only the end of the connection can end the stream */
+    if (exchange->request->major == 1 && exchange->request->minor == 0) {
+        while (evhttp_remove_header(evhttp_request_get_input_headers(exchange->request), "Connection") == 0)
+            ;
+    }
     evhttp_send_reply_start(exchange->request, exchange->status, reason_of(exchange->status));
 }
 
@@ -197,7 +219,7 @@ void http_write_metrics(struct http_call *call)
 
     http_times_write(&server->times, &call->answer);
     metric_single(&call->answer, "penstock_http_searches", "gauge", "Searches through records, by HTTP.",
-                  server->searches);
+                  server->pools[HTTP_ON_SEARCHER].requests + server->pools[HTTP_ON_FOLLOWER].requests);
 }
 
 void http_header(struct http_call *call, const char *name, const char *value)
@@ -214,6 +236,7 @@ void http_header(struct http_call *call, const char *name, const char *value)
 
 static void end_call(struct http_exchange *exchange)
 {
+    http_quota_end(&exchange->call);
     exchange->end_mail.deliver = respond_now;
     mailbox_post(exchange->server->box, &exchange->end_mail);
 }
@@ -267,6 +290,7 @@ void http_respond(struct http_call *call, int status, const char *content_type)
         return;
     }
     exchange->status = status;
+    exchange->body_bytes = call->answer.length;
     http_header(call, "Content-Type", content_type);
     if (exchange->takes_gzip && call->answer.length >= GZIP_FROM_BYTES && call->answer.length <= UINT32_MAX)
         pack_answer(call);
@@ -337,10 +361,13 @@ bool http_stream_send(struct http_call *call)
 {
     struct http_exchange *exchange = exchange_of(call);
     struct http_server *server = exchange->server;
-    struct http_part *part = call->answer.length == 0 ? NULL : calloc(1, sizeof *part);
     size_t length = call->answer.length;
+    struct http_part *part;
     bool goes_on;
 
+    if (exchange->head_only)
+        return false;
+    part = length == 0 ? NULL : calloc(1, sizeof *part);
     if (part != NULL) {
         part->mail.deliver = send_part_now;
         part->exchange = exchange;

@@ -25,11 +25,24 @@ enum http_method {
     HTTP_DELETE = 8,
 };
 
+/* Each place has threads and a queue of its own, so that no kind of request can starve another. */
 enum http_place {
-    HTTP_ON_THREAD,   /* the server's own: for what is there already */
-    HTTP_ON_WORKER,   /* for what takes a moment */
-    HTTP_ON_SEARCHER, /* for what reads records; two at a time, others are told to come back */
+    HTTP_ON_WORKER,   /* what takes a moment, or waits for a Kafka response */
+    HTTP_ON_SCRAPER,  /* metrics */
+    HTTP_ON_SEARCHER, /* record searches */
+    HTTP_ON_FOLLOWER, /* record searches with follow=1; the server chooses it, no route does */
+    HTTP_ON_THREAD,   /* the server's own thread: what is in memory and needs no login */
 };
+#define HTTP_POOLS HTTP_ON_THREAD
+
+/* Which byte-rate quota a route counts for. */
+enum http_traffic {
+    HTTP_NO_RECORDS,
+    HTTP_READS_RECORDS,
+    HTTP_WRITES_RECORDS,
+};
+
+#define HTTP_CLIENT_ID "console" /* of all HTTP requests, for quotas */
 
 enum http_audience {
     HTTP_FOR_ALL,      /* whoever they are, also before and after the broker serves: `admin` is NULL then */
@@ -44,6 +57,10 @@ struct http_route {
     enum http_place place;
     enum http_audience audience;
     void (*handler)(struct http_call *call);
+    /* The query parameters that it takes, separated by commas; NULL: any are ignored.  With "name", the
+     * segment "-" stands for that parameter's value: browsers remove the segments "." and "..". */
+    const char *parameters;
+    enum http_traffic traffic;
 };
 
 struct http_call {
@@ -87,10 +104,15 @@ void http_header(struct http_call *call, const char *name, const char *value);
 void http_answer_late(struct http_call *call);
 /* Begins an answer in parts. */
 void http_stream_begin(struct http_call *call, const char *content_type);
-/* Sends what is in call->answer and empties it.  Waits while the client is slow.  False: it has left, or the
- * daemon stops.  A client hears something at least every HTTP_SILENCE_SECONDS / 2, or the connection ends. */
+/* Sends what is in call->answer and empties it.  Waits while the client is slow.  False: the client has left
+ * or wants only the headers, or the daemon stops. */
 bool http_stream_send(struct http_call *call);
 
-#define HTTP_SILENCE_SECONDS 10
+/* For streams: whether the request's credentials would still be accepted.  May hash a password. */
+bool http_login_is_still_valid(struct http_call *call);
+/* For streams: counts bytes of records that were read, and returns for how many ms the user is throttled. */
+int64_t http_quota_read(struct http_call *call, int64_t bytes);
+/* How many bytes of records an idle user may read at once; INT64_MAX: there is no limit. */
+int64_t http_quota_read_burst(struct http_call *call);
 
 #endif

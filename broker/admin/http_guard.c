@@ -3,17 +3,17 @@
 #include <arpa/inet.h>
 #include <strings.h>
 
-#define MISDIRECTED 421
-#define FORBIDDEN   403
-#define BAD_TYPE    415
+#define FORBIDDEN 403
+#define BAD_TYPE  415
 
-/* "host" of "host:port" or "[host]:port" */
-static struct str host_name(const char *host)
+struct str http_host_name(struct str host)
 {
-    struct str name = str_of(host);
-    const char *end;
+    const char *end = host.length == 0 ? NULL : memmem(host.at, host.length, "://", 3);
+    struct str name = end == NULL ? host : str_of_bytes(end + 3, host.length - (size_t)(end + 3 - host.at));
 
-    if (name.length > 0 && name.at[0] == '[') {
+    if (name.length == 0)
+        return name;
+    if (name.at[0] == '[') {
         end = memchr(name.at, ']', name.length);
         return end == NULL ? name : str_of_bytes(name.at + 1, (size_t)(end - name.at) - 1);
     }
@@ -42,20 +42,30 @@ static bool names_address(struct str name)
     return inet_pton(AF_INET, text, &address) == 1 || inet_pton(AF_INET6, text, &address) == 1;
 }
 
-/* A page can give a public name of its own our address, and then read what we answer (DNS rebinding).  It
- * cannot do so with an address, nor with a name that no name server out there is asked for. */
-static bool names_us(struct str name, const char *hosts, const char *machine)
+/* No public name server resolves the name, so no page on the internet can point it at the broker. */
+static bool is_private_name(struct str name)
 {
-    const struct str local = STR_LITERAL(".localhost");
+    static const char *const suffixes[] = {".localhost", ".internal", ".svc", ".cluster.local"};
+
+    for (size_t i = 0; i < sizeof suffixes / sizeof suffixes[0]; i++) {
+        struct str suffix = str_of(suffixes[i]);
+
+        if (name.length > suffix.length &&
+            same_name(str_of_bytes(name.at + name.length - suffix.length, suffix.length), suffix))
+            return true;
+    }
+    return name.length == 0 || memchr(name.at, '.', name.length) == NULL;
+}
+
+bool http_host_is_known(const char *host, const char *hosts, const char *name)
+{
+    struct str asked = http_host_name(str_of(host));
     struct str item;
 
-    if (names_address(name) || memchr(name.at, '.', name.length) == NULL || same_name(name, str_of(machine)))
-        return true;
-    if (name.length > local.length &&
-        same_name(str_of_bytes(name.at + name.length - local.length, local.length), local))
+    if (is_private_name(asked) || names_address(asked) || same_name(asked, str_of(name)))
         return true;
     for (struct str rest = str_items(str_of(hosts)); str_next_item(&rest, &item);) {
-        if (same_name(name, item))
+        if (same_name(asked, http_host_name(item)))
             return true;
     }
     return false;
@@ -72,14 +82,21 @@ static bool is_origin_of(const struct http_head *head, struct str scheme)
                      str_of(head->host));
 }
 
-/* A proxy may have ended the encryption: then only the browser knows that page and request have one scheme.
- */
-static bool is_same_origin(const struct http_head *head)
+/* Pages cannot set Sec-Fetch-Site, and it stays true when a proxy rewrites Host.  Browsers send it only to
+ * HTTPS sites and to localhost. */
+static bool is_same_origin(const struct http_head *head, const char *hosts)
 {
-    bool is_vouched = head->fetch_site != NULL && strcmp(head->fetch_site, "same-origin") == 0;
+    struct str item;
 
-    return ((head->encrypted || is_vouched) && is_origin_of(head, STR_LITERAL("https://"))) ||
-           (!head->encrypted && is_origin_of(head, STR_LITERAL("http://")));
+    if ((head->fetch_site != NULL && strcmp(head->fetch_site, "same-origin") == 0) ||
+        is_origin_of(head, head->encrypted ? STR_LITERAL("https://") : STR_LITERAL("http://")))
+        return true;
+    for (struct str rest = str_items(str_of(hosts)); str_next_item(&rest, &item);) {
+        if (item.length > 0 && memchr(item.at, '/', item.length) != NULL &&
+            same_name(str_of(head->origin), item))
+            return true;
+    }
+    return false;
 }
 
 static bool is_json(const char *type)
@@ -90,19 +107,17 @@ static bool is_json(const char *type)
            (type[json.length] == '\0' || type[json.length] == ';' || type[json.length] == ' ');
 }
 
-int http_guard(const struct http_head *head, const char *hosts, const char *machine, struct buf *detail)
+int http_guard(const struct http_head *head, const char *hosts, struct buf *detail)
 {
-    if (head->host != NULL && !names_us(host_name(head->host), hosts, machine)) {
-        buf_printf(detail,
-                   "this daemon is not known as '%.*s'; if that is its name, add it to penstock.http.hosts",
-                   STR_FORMAT(host_name(head->host)));
-        return MISDIRECTED;
-    }
     if (!head->changes)
         return 0;
-    if (head->origin != NULL && !is_same_origin(head)) {
-        buf_printf(detail, "the request comes from a page of %s, which may change nothing here",
-                   head->origin);
+    if (head->origin != NULL && !is_same_origin(head, hosts)) {
+        buf_printf(
+            detail,
+            "the request comes from a page of %.200s, which may change nothing here; if that is a proxy "
+            "for this broker, make it pass on the Host header with its port (nginx: proxy_set_header "
+            "Host $http_host), or add that origin to penstock.http.hosts",
+            head->origin);
         return FORBIDDEN;
     }
     if (head->fetch_site != NULL && strcmp(head->fetch_site, "same-origin") != 0 &&

@@ -1,11 +1,13 @@
-/* What http.c, http_call.c and http_login.c share. */
+/* What the files of the HTTP server share. */
 #ifndef PENSTOCK_BROKER_ADMIN_HTTP_INTERNAL_H
 #define PENSTOCK_BROKER_ADMIN_HTTP_INTERNAL_H
 
 #include "broker/admin/http.h"
 #include "broker/admin/http_call.h"
+#include "broker/admin/http_connections.h"
+#include "broker/admin/http_login.h"
 #include "broker/admin/http_times.h"
-#include "broker/net/listen_sockets.h"
+#include "broker/net/peer.h"
 #include "common/mailbox.h"
 #include "common/workers.h"
 
@@ -15,6 +17,12 @@
 #define HTTP_HEADERS_MAX 8u
 #define HOST_BYTES       256u
 
+struct http_pool {
+    struct workers *workers;
+    unsigned threads;          /* the server's thread only */
+    _Atomic unsigned requests; /* waiting or running; only the server's thread changes it */
+};
+
 struct http_exchange {
     struct http_call call;
     struct http_server *server;
@@ -23,7 +31,17 @@ struct http_exchange {
     struct worker_job job;
     struct mail begin_mail;
     struct mail end_mail;
-    const char *authorization; /* the header, in the arena */
+    struct http_pool *pool;               /* in which it has a place; NULL: none */
+    const char *authorization;            /* the header, in the arena; NULL: there is none */
+    const char *host;                     /* likewise */
+    struct http_certificate *certificate; /* the client's, not verified; NULL: there is none */
+    char peer[PEER_TEXT_BYTES];
+    bool proxied;
+    bool head_only; /* HEAD */
+    bool counted;   /* for quotas */
+    struct quota_client *quota_client;
+    int64_t charged_cpu_us; /* the handler thread's CPU time when it was last counted */
+    size_t body_bytes;      /* of the response, before compression */
     bool late;
     struct event *late_event;
     struct list late_link; /* of the server */
@@ -49,12 +67,11 @@ struct http_server {
     pthread_mutex_t lock;
     pthread_cond_t moved; /* a stream has sent something, or must end */
     const struct admin *admin;
-    struct series *series;             /* while there is `admin` */
     bool shut;                         /* streams end */
     struct certificates *certificates; /* NULL: nothing is encrypted */
-    struct workers *workers;
-    struct workers *searchers;
-    _Atomic unsigned searches; /* waiting or running */
+    struct http_login_rules login_rules;
+    struct http_pool pools[HTTP_POOLS];
+    struct http_delays *delays;
     _Atomic size_t held_bytes; /* of answers that are being sent */
     struct http_times times;
 
@@ -62,17 +79,18 @@ struct http_server {
     struct event_base *base;
     struct evhttp *http;
     struct event *box_event;
-    struct bufferevent *connections[HTTP_CONNECTIONS_MAX]; /* held */
-    unsigned connection_count;
-    struct list late;    /* exchanges that are answered later */
-    struct event *sweep; /* looks for connections that have ended */
-    struct evhttp_bound_socket *bound[LISTEN_SOCKETS_MAX];
-    unsigned bound_count;
+    struct http_connections *connections;
+    struct list late;        /* exchanges that are answered later */
+    struct event *tls_watch; /* a timer; NULL: nothing is encrypted */
     bool running;
     pthread_t thread;
 };
 
 /* Thread: the server's. */
 void http_exchange_free(struct http_exchange *exchange);
+/* Serves a request that libevent has received; `arg` is the server.  Thread: the server's. */
+void http_on_request(struct evhttp_request *request, void *arg);
+/* Gives back the exchange's place in its pool.  Thread: the server's. */
+void http_exchange_handled(struct http_exchange *exchange);
 
 #endif

@@ -117,3 +117,10 @@ struct str http_query_find(const struct http_query *query, const char *name)
     }
     return str_null();
 }
+
+bool http_query_flag(const struct http_query *query, const char *name)
+{
+    struct str text = http_query_find(query, name);
+
+    return str_equal_text(text, "1") || str_equal_text(text, "true");
+}

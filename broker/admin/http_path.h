@@ -30,5 +30,7 @@ struct http_query {
 bool http_query_parse(struct str text, struct arena *arena, struct http_query *ret);
 /* The value of the first parameter of the name; null: it is not there. */
 struct str http_query_find(const struct http_query *query, const char *name);
+/* Whether the parameter is 1 or true. */
+bool http_query_flag(const struct http_query *query, const char *name);
 
 #endif

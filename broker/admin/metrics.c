@@ -1,6 +1,7 @@
 #include "broker/admin/metrics.h"
 
 #include "broker/admin/admin.h"
+#include "broker/admin/api_read.h"
 #include "broker/admin/http_call.h"
 #include "broker/admin/metric_text.h"
 #include "broker/admin/metrics_dirs.h"
@@ -267,10 +268,14 @@ static void write_quotas(const struct quotas *quotas, struct buf *to)
 void answer_metrics(struct http_call *call)
 {
     const struct admin *admin = call->admin;
-    struct partition_look *partitions = partition_look_new(admin);
-    struct group_look *groups = group_look_new(call->admin->api);
     struct buf *to = &call->answer;
+    struct partition_look *partitions;
+    struct group_look *groups;
 
+    if (!api_require_cluster(call, ACL_DESCRIBE))
+        return;
+    partitions = partition_look_new(admin);
+    groups = group_look_new(admin->api);
     write_process(series_started_ms(call->series), to);
     write_network(admin, to);
     write_requests(admin, to);
@@ -298,9 +303,13 @@ void answer_metrics(struct http_call *call)
 
 void answer_partition_metrics(struct http_call *call)
 {
-    struct partition_look *partitions = partition_look_new(call->admin);
-    struct group_look *groups = group_look_new(call->admin->api);
+    struct partition_look *partitions;
+    struct group_look *groups;
 
+    if (!api_require_cluster(call, ACL_DESCRIBE))
+        return;
+    partitions = partition_look_new(call->admin);
+    groups = group_look_new(call->admin->api);
     if (partitions != NULL)
         metrics_write_partitions(partitions, &call->answer);
     if (groups != NULL)

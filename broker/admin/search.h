@@ -10,7 +10,7 @@
 #include "broker/admin/http_call.h"
 #include "broker/admin/record_filter.h"
 #include "broker/admin/record_scan.h"
-#include "common/pace.h"
+#include "common/uuid.h"
 
 #define SEARCH_SECONDS   60
 #define SEARCH_BYTES_MAX (INT64_C(10) << 30)
@@ -32,6 +32,9 @@ struct search_source {
 struct search {
     struct http_call *call;
     struct str topic;
+    struct uuid topic_id;
+    int32_t partition_count; /* of the topic, as far as the search knows */
+    struct str wanted;       /* partitions, separated by commas; empty: all */
     struct record_filter filter;
     struct search_source *sources; /* in the arena */
     int32_t source_count;
@@ -46,11 +49,17 @@ struct search {
     /* private */
     int64_t began_us;
     int64_t told_us;
-    struct pace pace;
+    int64_t login_checked_us;
+    bool throttled; /* by the user's quota */
+    bool deleted;   /* the topic is gone */
+    bool denied;    /* the permission or the login was withdrawn */
     uint64_t read_bytes;
     const char *reason;  /* why it has ended; NULL: it goes on */
     struct round *round; /* of the newest */
 };
+
+/* Whether the caller has asked for this partition. */
+bool search_wants_partition(const struct search *search, int32_t partition);
 
 /* Sends what it finds, and ends the call. */
 void search_run(struct search *search);
@@ -65,7 +74,8 @@ void search_put_record(const struct search *search, const struct search_source *
  * nothing more there, or is gone. */
 bool search_piece(struct search *search, struct search_source *source, int64_t *offset, int64_t end,
                   search_fn fn);
-/* Between two pieces: tells how far it is, waits its turn, looks at the limits.  False: it is over. */
+/* Between two pieces: checks the permission and the limits, and sends what was found.  False: the search is
+ * over. */
 bool search_goes_on(struct search *search);
 
 /* Since the search has begun. */

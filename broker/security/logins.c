@@ -1,13 +1,30 @@
 #include "broker/security/logins_internal.h"
 
+#include "broker/listener_rules.h"
 #include "broker/security/sasl_oauth.h"
 #include "broker/security/sasl_plain.h"
 #include "common/clock.h"
 #include "common/logger.h"
 
 #include <stdlib.h>
+#include <strings.h>
 
 /* ---- life ---- */
+
+static enum pst_status check_http_listener(const struct broker_options *options,
+                                           const struct listener_addresses *listeners, struct buf *messages)
+{
+    enum pst_status status;
+    struct buf reason;
+    unsigned index;
+
+    buf_init(&reason, REASON_BYTES_MAX);
+    status = logins_http_listener(options, listeners, &index, &reason);
+    if (status != PST_OK)
+        buf_printf(messages, "error: %.*s\n", STR_FORMAT(buf_view(&reason)));
+    buf_free(&reason);
+    return status;
+}
 
 enum pst_status logins_new(const struct broker_options *options, const struct listener_addresses *listeners,
                            struct logins **ret, struct buf *messages)
@@ -20,6 +37,8 @@ enum pst_status logins_new(const struct broker_options *options, const struct li
     logins->scram = scram_accounts_new();
     if (logins->scram != NULL)
         status = logins_set_up(logins, options, listeners, messages);
+    if (status == PST_OK)
+        status = check_http_listener(options, listeners, messages);
     if (status == PST_OK)
         *ret = logins;
     else
@@ -96,46 +115,70 @@ static struct principal *principal_of(struct str user, struct str host)
     return login_may_be_called(user) ? principal_new(STR_LITERAL("User"), user, host) : NULL;
 }
 
-/* The next mechanism of any listener; *at is 0 before the first.  NULL: there is none. */
-static struct sasl_mechanism *next_mechanism(const struct logins *logins, const char *name, unsigned *at)
+/* Higher is better: a listener that authenticates, one that other machines reach, one that is for clients
+ * rather than brokers, one that works without HTTPS. */
+static unsigned http_rank(const struct broker_options *options, const struct listener_addresses *listeners,
+                          unsigned index)
 {
-    while (*at < logins->listener_count * LOGIN_MECHANISMS_MAX) {
-        const struct listener_logins *listener = &logins->listeners[*at / LOGIN_MECHANISMS_MAX];
-        unsigned i = (*at)++ % LOGIN_MECHANISMS_MAX;
+    const struct listener_address *listener = &listeners->at[index];
 
-        if (i < listener->mechanism_count && strcmp(listener->mechanisms[i].sasl->name, name) == 0)
-            return listener->mechanisms[i].sasl;
+    return (listener_is_anonymous(options, listener) ? 0 : 8u) +
+           (listener_host_is_loopback(listener->host) ? 0 : 4u) +
+           (listeners_find_inter_broker(options, listeners) == (int)index ? 0 : 2u) +
+           (listener->protocol == LISTENER_SSL ? 0 : 1u);
+}
+
+enum pst_status logins_http_listener(const struct broker_options *options,
+                                     const struct listener_addresses *listeners, unsigned *ret,
+                                     struct buf *reason)
+{
+    const char *wanted = options->http_auth_listener;
+
+    *ret = 0;
+    for (unsigned i = 0; i < listeners->count; i++) {
+        if (strcasecmp(wanted, listeners->at[i].name) == 0) {
+            *ret = i;
+            return PST_OK;
+        }
+        if (http_rank(options, listeners, i) > http_rank(options, listeners, *ret))
+            *ret = i;
     }
+    return wanted[0] == '\0' ? PST_OK
+                             : options_refuse(options, "penstock.http.auth.listener", reason,
+                                              "there is no such listener; use a name from listeners");
+}
+
+struct principal *logins_check_password(struct logins *logins, unsigned listener, struct str user,
+                                        struct str password, struct str host, const char **ret_refusal)
+{
+    const struct listener_logins *rules = logins_of_listener(logins, listener);
+    const struct login_mechanism *plain = logins_find(rules, STR_LITERAL("PLAIN"));
+    unsigned scram = (logins_find(rules, STR_LITERAL("SCRAM-SHA-256")) != NULL ? 1u << SCRAM_SHA_256 : 0) |
+                     (logins_find(rules, STR_LITERAL("SCRAM-SHA-512")) != NULL ? 1u << SCRAM_SHA_512 : 0);
+
+    *ret_refusal = plain == NULL && scram == 0 ? "the listener has neither PLAIN nor SCRAM"
+                                               : "wrong user name or password";
+    if (user.length == 0 || password.length == 0)
+        return NULL;
+    if ((plain != NULL && sasl_plain_check(plain->sasl, user, password)) ||
+        (scram != 0 && scram_accounts_check(logins->scram, scram, user, password)))
+        return principal_of(user, host);
     return NULL;
 }
 
-struct principal *logins_check_password(struct logins *logins, struct str user, struct str password,
-                                        struct str host)
+struct principal *logins_check_token(struct logins *logins, unsigned listener, struct str token,
+                                     struct str host, struct arena *texts, const char **ret_refusal)
 {
-    const struct sasl_mechanism *plain;
-    bool fine = false;
-
-    if (user.length == 0 || password.length == 0)
-        return NULL;
-    for (unsigned at = 0; !fine && (plain = next_mechanism(logins, "PLAIN", &at)) != NULL;)
-        fine = sasl_plain_check(plain, user, password);
-    return fine || scram_accounts_check(logins->scram, user, password) ? principal_of(user, host) : NULL;
-}
-
-struct principal *logins_check_token(struct logins *logins, struct str token, struct str host)
-{
-    int64_t now_ms = clock_wall_ms(&real_clock);
-    const struct sasl_mechanism *oauth;
+    const struct login_mechanism *oauth =
+        logins_find(logins_of_listener(logins, listener), STR_LITERAL("OAUTHBEARER"));
+    struct arena *arena = oauth == NULL ? NULL : arena_new(OAUTH_MEMORY_BYTES);
     struct principal *principal = NULL;
+    struct oauth_grant grant;
 
-    for (unsigned at = 0;
-         principal == NULL && (oauth = next_mechanism(logins, "OAUTHBEARER", &at)) != NULL;) {
-        struct arena *arena = arena_new(OAUTH_MEMORY_BYTES);
-        struct oauth_grant grant;
-
-        if (arena != NULL && sasl_oauth_check(oauth, token, now_ms, arena, &grant))
-            principal = principal_of(grant.user, host);
-        arena_free(arena);
-    }
+    (void)texts;
+    *ret_refusal = oauth == NULL ? "the listener has no OAUTHBEARER" : "the token is not valid";
+    if (arena != NULL && sasl_oauth_check(oauth->sasl, token, clock_wall_ms(&real_clock), arena, &grant))
+        principal = principal_of(grant.user, host);
+    arena_free(arena);
     return principal;
 }

@@ -10,6 +10,7 @@
 #include "broker/options.h"
 #include "broker/security/principal.h"
 #include "broker/security/sasl.h"
+#include "common/arena.h"
 
 struct logins;
 
@@ -52,13 +53,20 @@ static inline bool login_may_be_called(struct str user)
     return !str_equal_text(user, "*");
 }
 
-/* ---- who somebody is without an exchange of tokens, over HTTP; NULL: refused, or out of memory ---- */
+/* ---- for HTTP, which has no SASL exchange ---- */
 
-/* By an account of PLAIN, of any listener, or of SCRAM.  Hashes for milliseconds unless the same was right
- * before: never on an event loop. */
-struct principal *logins_check_password(struct logins *logins, struct str user, struct str password,
-                                        struct str host);
-/* By a token that OAUTHBEARER would take at some listener. */
-struct principal *logins_check_token(struct logins *logins, struct str token, struct str host);
+/* The index of the listener whose authentication HTTP uses.  PST_INVALID: penstock.http.auth.listener names
+ * none, and `reason` says so. */
+MUST_CHECK enum pst_status logins_http_listener(const struct broker_options *options,
+                                                const struct listener_addresses *listeners, unsigned *ret,
+                                                struct buf *reason);
+/* Checks a password with the listener's PLAIN and SCRAM mechanisms.  Hashes for milliseconds unless the same
+ * password was right before: never on an event loop.  NULL: refused, and *ret_refusal is the reason for the
+ * log. */
+struct principal *logins_check_password(struct logins *logins, unsigned listener, struct str user,
+                                        struct str password, struct str host, const char **ret_refusal);
+/* The same for a token and the listener's OAUTHBEARER.  The reason may be in `texts`. */
+struct principal *logins_check_token(struct logins *logins, unsigned listener, struct str token,
+                                     struct str host, struct arena *texts, const char **ret_refusal);
 
 #endif

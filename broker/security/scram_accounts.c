@@ -153,7 +153,8 @@ static bool is_password(const struct scram_account *account, enum scram_mechanis
     return is;
 }
 
-bool scram_accounts_check(struct scram_accounts *accounts, struct str user, struct str password)
+bool scram_accounts_check(struct scram_accounts *accounts, unsigned mechanisms, struct str user,
+                          struct str password)
 {
     /* whoever does not exist has no password, but that takes as long */
     static const struct scram_account nobody = {.iterations = SCRAM_ITERATIONS_MIN};
@@ -163,7 +164,8 @@ bool scram_accounts_check(struct scram_accounts *accounts, struct str user, stru
     for (int i = SCRAM_SHA_512; i >= SCRAM_SHA_256; i--) {
         struct scram_account account = {.iterations = 0};
 
-        if (!scram_accounts_find(accounts, (enum scram_mechanism)i, user, &account))
+        if ((mechanisms & 1u << i) == 0 ||
+            !scram_accounts_find(accounts, (enum scram_mechanism)i, user, &account))
             continue;
         exists = true;
         if (!make_proof(accounts, &account, password, proof))

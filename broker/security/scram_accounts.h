@@ -24,8 +24,9 @@ void scram_accounts_follow(struct scram_accounts *accounts, const struct metadat
 bool scram_accounts_find(struct scram_accounts *accounts, enum scram_mechanism mechanism, struct str user,
                          struct scram_account *ret);
 
-/* Whether this is the user's password, by either mechanism.  Hashes it for milliseconds, also for a user who
- * does not exist, unless it was right before and is still the same. */
-bool scram_accounts_check(struct scram_accounts *accounts, struct str user, struct str password);
+/* Whether this is the user's password, by one of `mechanisms` (bits 1 << enum scram_mechanism).  Hashes it
+ * for milliseconds, also for a user who does not exist, unless it was right before and is still the same. */
+bool scram_accounts_check(struct scram_accounts *accounts, unsigned mechanisms, struct str user,
+                          struct str password);
 
 #endif

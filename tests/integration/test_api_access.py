@@ -12,7 +12,8 @@ def penstock(broker, *arguments, password=None):
 
 def users_see_and_change_what_they_may_as_clients():
     broker = HttpBroker("rights", ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-                                   "super.users=User:ANONYMOUS;User:root"]).start()
+                                   "super.users=User:ANONYMOUS;User:root", "sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256",
+                                   "listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0"]).start()
     for user in ("root", "reader", "nobody"):
         penstock(broker, "users", "add", user, password=user + " secret\n")
     client = broker.client()

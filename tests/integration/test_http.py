@@ -3,8 +3,8 @@ import gzip, http.client, json, re, ssl
 from penstock import *
 
 
-def start(name):
-    broker = Broker(name, settings=["penstock.http.listener=127.0.0.1:0"]).start()  # without a scheme: http
+def start(name, *settings):
+    broker = Broker(name, settings=["penstock.http.listener=127.0.0.1:0", *settings]).start()  # without a scheme: http
     text = wait_for(lambda: re.search(r" http.listening address=127.0.0.1:(\d+)", broker.text()), "the HTTP server")
     return broker, int(text.group(1))
 
@@ -73,10 +73,13 @@ def health_and_what_is_not_there():
 
 
 def a_foreign_page_reads_nothing():
-    broker, port = start("guards")
-    for path in ("/health", "/metrics", "/none"):
+    broker, port = start("guards", "advertised.listeners=PLAINTEXT://penstock.default:9092")
+    for path in ("/metrics", "/api/v1/topics"):
         status, text = get(port, path, headers={"Host": "rebound.example"})
         assert status == 421 and "penstock.http.hosts" in json.loads(text)["detail"], text
+        assert get(port, path, headers={"Host": "penstock.default:9644"})[0] == 200
+    assert re.search(r' http.refused .* host="rebound.example"', broker.text())
+    assert get(port, "/health/ready", headers={"Host": "balancer.example"})[0] == 200
     assert get(port, "/metrics", headers={"Host": "localhost:%d" % port})[0] == 200
     broker.stop()
 
@@ -105,25 +108,6 @@ def large_answers_are_packed_for_those_who_want_it():
     packed = answer.read()
     assert answer.headers["Content-Encoding"] == "gzip" and len(packed) * 3 < len(plain)
     assert "penstock_partition_end_offset" in gzip.decompress(packed).decode()
-    broker.stop()
-
-
-def too_many_connections_wait_until_others_end():
-    broker, port = start("many")
-    idle = [socket.create_connection(("127.0.0.1", port), 60) for _ in range(64)]
-    for one in idle:  # each has been accepted
-        one.sendall(b"GET /health HTTP/1.1\r\nHost: x\r\n\r\n")
-        assert one.recv(100).startswith(b"HTTP/1.1 200")
-    late = socket.create_connection(("127.0.0.1", port), 60)
-    late.sendall(b"GET /health HTTP/1.1\r\nHost: x\r\n\r\n")
-    late.settimeout(0.5)
-    try:
-        assert not late.recv(100), "served above the limit"
-    except TimeoutError:
-        pass
-    idle[0].close()
-    late.settimeout(60)
-    assert late.recv(100).startswith(b"HTTP/1.1 200")
     broker.stop()
 
 
@@ -194,6 +178,6 @@ def a_wrong_address_is_refused():
 
 run(numbers_follow_what_happens, health_and_what_is_not_there, a_foreign_page_reads_nothing,
     what_users_do_goes_the_way_of_clients,
-    large_answers_are_packed_for_those_who_want_it, too_many_connections_wait_until_others_end,
+    large_answers_are_packed_for_those_who_want_it,
     who_never_reads_takes_a_bounded_amount_of_memory, input_that_cannot_be_parsed_yet_is_bounded,
     an_encrypted_server_has_its_own_certificate, a_wrong_address_is_refused)

@@ -6,25 +6,40 @@
 
 #include <cmocka.h>
 
+#define HOSTS "null, console.example.org, http://proxy.example:8080"
+
+static void only_names_that_no_foreign_page_can_have_are_known(void **state)
+{
+    static const char *const known[] = {NULL,
+                                        "",
+                                        "127.0.0.1:9644",
+                                        "[::1]:9644",
+                                        "LOCALHOST",
+                                        "console.localhost:9644",
+                                        "penstock:9644",
+                                        "box.example:1",
+                                        "Console.Example.org",
+                                        "proxy.example",
+                                        "host.docker.internal:9644",
+                                        "penstock-0.penstock.default.svc",
+                                        "penstock-0.penstock.default.svc.cluster.local.:9644"};
+    static const char *const foreign[] = {
+        "rebound.example", "rebound.example.:80", "127.0.0.1.evil.example", "localhost.evil.example",
+        "1.2.3",           "a.internal.example",  "a.notinternal"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof known / sizeof known[0]; i++)
+        assert_true(http_host_is_known(known[i], HOSTS, "box.example"));
+    for (size_t i = 0; i < sizeof foreign / sizeof foreign[0]; i++)
+        assert_false(http_host_is_known(foreign[i], HOSTS, "box.example"));
+}
+
 static void requests_that_pages_of_others_can_make_are_refused(void **state)
 {
     static const struct {
         int status;
         struct http_head head;
     } rows[] = {
-        {0, {.host = NULL}},
-        {0, {.host = "127.0.0.1:9644"}},
-        {0, {.host = "[::1]:9644"}},
-        {0, {.host = "LOCALHOST"}},
-        {0, {.host = "console.localhost:9644"}},
-        {0, {.host = "penstock:9644"}}, /* a container's name */
-        {0, {.host = "box.example:1"}},
-        {0, {.host = "Console.Example.org"}},
-        {421, {.host = "rebound.example"}},
-        {421, {.host = "rebound.example.:80"}},
-        {421, {.host = "127.0.0.1.evil.example"}},
-        {421, {.host = "localhost.evil.example"}},
-        {421, {.host = "1.2.3"}},
         {0, {.changes = true, .host = "localhost:9644"}}, /* curl sends neither */
         {0,
          {.changes = true,
@@ -36,13 +51,14 @@ static void requests_that_pages_of_others_can_make_are_refused(void **state)
         {0,
          {.changes = true, .host = "h", .origin = "https://h", .fetch_site = "same-origin"}}, /* by a proxy */
         {403, {.changes = true, .host = "h", .origin = "https://h", .fetch_site = "none"}},
-        {403, {.changes = true, .host = "h", .origin = "https://other", .fetch_site = "same-origin"}},
+        {0,
+         {.changes = true, .host = "127.0.0.1:9644", .origin = "https://proxy", .fetch_site = "same-origin"}},
+        {403, {.changes = true, .encrypted = true, .host = "h", .origin = "http://h"}},
+        {0, {.changes = true, .host = "127.0.0.1:9644", .origin = "http://proxy.example:8080"}},
+        {403, {.changes = true, .host = "127.0.0.1:9644", .origin = "http://proxy.example:8081"}},
+        {403, {.changes = true, .host = "127.0.0.1:9644", .origin = "http://console.example.org"}},
         {403,
-         {.changes = true,
-          .encrypted = true,
-          .host = "h",
-          .origin = "http://h",
-          .fetch_site = "same-origin"}},
+         {.changes = true, .host = "h", .origin = "http://proxy.example:8080", .fetch_site = "cross-site"}},
         {403, {.changes = true, .host = "localhost:9644", .origin = "http://localhost"}},
         {403, {.changes = true, .host = "localhost:9644", .origin = "null"}},
         {403, {.changes = true, .host = "localhost:9644", .origin = ""}},
@@ -65,7 +81,7 @@ static void requests_that_pages_of_others_can_make_are_refused(void **state)
         int status;
 
         buf_init(&detail, 4096);
-        status = http_guard(&rows[i].head, "other, console.example.org", "box.example", &detail);
+        status = http_guard(&rows[i].head, HOSTS, &detail);
         if (status != rows[i].status || (detail.length == 0) != (status == 0))
             fail_msg("row %zu: status %d, \"%.*s\"", i, status, STR_FORMAT(buf_view(&detail)));
         buf_free(&detail);
@@ -75,6 +91,7 @@ static void requests_that_pages_of_others_can_make_are_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_names_that_no_foreign_page_can_have_are_known),
         cmocka_unit_test(requests_that_pages_of_others_can_make_are_refused),
     };
 

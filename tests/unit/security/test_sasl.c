@@ -227,20 +227,20 @@ static void a_password_is_checked_against_the_same_users(void **state)
     struct scram_fixture *f = *state;
     const struct str alice = STR_LITERAL("alice");
 
-    assert_false(scram_accounts_check(f->accounts, alice, STR_LITERAL("secret")));
+    assert_false(scram_accounts_check(f->accounts, ~0u, alice, STR_LITERAL("secret")));
     set_password(f, "alice", "secret");
     set_password(f, "bob", "secret");
     for (int i = 0; i < 2; i++) {
-        assert_true(scram_accounts_check(f->accounts, alice, STR_LITERAL("secret")));
-        assert_false(scram_accounts_check(f->accounts, alice, STR_LITERAL("secre")));
-        assert_false(scram_accounts_check(f->accounts, alice, STR_LITERAL("")));
+        assert_true(scram_accounts_check(f->accounts, ~0u, alice, STR_LITERAL("secret")));
+        assert_false(scram_accounts_check(f->accounts, ~0u, alice, STR_LITERAL("secre")));
+        assert_false(scram_accounts_check(f->accounts, ~0u, alice, STR_LITERAL("")));
     }
     set_password(f, "alice", "other");
-    assert_false(scram_accounts_check(f->accounts, alice, STR_LITERAL("secret")));
-    assert_true(scram_accounts_check(f->accounts, alice, STR_LITERAL("other")));
+    assert_false(scram_accounts_check(f->accounts, ~0u, alice, STR_LITERAL("secret")));
+    assert_true(scram_accounts_check(f->accounts, ~0u, alice, STR_LITERAL("other")));
     set_password(f, "alice", NULL);
-    assert_false(scram_accounts_check(f->accounts, alice, STR_LITERAL("other")));
-    assert_true(scram_accounts_check(f->accounts, STR_LITERAL("bob"), STR_LITERAL("secret")));
+    assert_false(scram_accounts_check(f->accounts, ~0u, alice, STR_LITERAL("other")));
+    assert_true(scram_accounts_check(f->accounts, ~0u, STR_LITERAL("bob"), STR_LITERAL("secret")));
 }
 
 int main(void)

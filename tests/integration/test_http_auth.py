@@ -1,0 +1,209 @@
+"""HTTP authenticates as one Kafka listener does, applies its ACLs and writes audit lines."""
+import shutil, ssl
+from http_api import *
+
+HTTPS = "penstock.http.listener=https://127.0.0.1:0"
+WITH_SASL = "listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0"
+
+
+def certify(name, issuer=None, subject=None):
+    """Writes NAME.crt, and NAME.pem with the key as well."""
+    signed = ["-CA", issuer + ".crt", "-CAkey", issuer + ".key", "-addext", "subjectAltName=IP:127.0.0.1"] if issuer else []
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "30",
+                    "-subj", "/CN=" + (subject or name), "-keyout", name + ".key", "-out", name + ".crt", *signed],
+                   cwd=TMP, check=True, capture_output=True)
+    with open("%s/%s.pem" % (TMP, name), "w") as both:
+        for part in ("key", "crt"):
+            with open("%s/%s.%s" % (TMP, name, part)) as one:
+                both.write(one.read())
+
+
+def tls(name=None):
+    context = ssl.create_default_context(cafile=TMP + "/ca.crt")
+    if name:
+        context.load_cert_chain("%s/%s.pem" % (TMP, name))
+    return context
+
+
+def user_of(broker, **how):
+    """The user that the broker sees (None: anonymous), or the status of its refusal."""
+    response = broker.send("/api/v1/overview", **how)
+    return json.load(response)["user"] if response.status == 200 else response.status
+
+
+def bearer(user, **claims):
+    def part(value):
+        return base64.urlsafe_b64encode(json.dumps(value).encode()).decode().rstrip("=")
+    now = int(time.time())
+    return {"Authorization": "Bearer %s.%s." % (part({"alg": "none"}), part({"sub": user, "iat": now - 100, "exp": now + 900, **claims}))}
+
+
+def add_scram_user(name, user):
+    subprocess.run([os.path.join(BUILD, "penstock"), "users", "add", user, "--data", os.path.join(TMP, name)], input=b"secret\n",
+                   check=True, capture_output=True)
+
+
+for authority in ("ca", "other-ca"):
+    certify(authority)
+certify("broker", "ca")
+certify("admin", "ca")
+certify("eve", "ca")
+certify("other-admin", "other-ca", "admin")
+STORES = ["ssl.keystore.location=%s/broker.pem" % TMP, "ssl.truststore.location=%s/ca.crt" % TMP]
+
+
+def only_one_listeners_accounts_count():
+    add_scram_user("one", "old")
+    broker = HttpBroker("one", [
+        "listeners=NODES://127.0.0.1:0,CLIENTS://127.0.0.1:0,TOKENS://127.0.0.1:0,SCRAM://127.0.0.1:0",
+        "listener.security.protocol.map=NODES:SASL_PLAINTEXT,CLIENTS:SASL_PLAINTEXT,TOKENS:SASL_PLAINTEXT,SCRAM:SASL_PLAINTEXT",
+        "inter.broker.listener.name=NODES", *plain_users("NODES", "node"), *plain_users("CLIENTS", "app"),
+        "listener.name.scram.sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512",
+        "listener.name.tokens.sasl.enabled.mechanisms=OAUTHBEARER",
+        "listener.name.tokens.oauthbearer.sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;"])
+    token = bearer("entra", groups=["%036d" % i for i in range(500)])  # 26 KB
+
+    def admitted(*settings):
+        broker.settings += settings
+        broker.start()
+        users = [user_of(broker, login=user + ":secret") for user in ("node", "app", "old")] + [user_of(broker, headers=token), user_of(broker)]
+        broker.stop()
+        return [user for user in users if user != 401]
+
+    assert admitted() == ["app"]
+    assert admitted("penstock.http.auth.listener=tokens") == ["entra"]
+    assert admitted("penstock.http.auth.listener=SCRAM") == ["old"]
+    result = subprocess.run(broker.command() + ["--set", "penstock.http.auth.listener=NONE", "--check-config"], capture_output=True, text=True)
+    assert result.returncode == 2 and "penstock.http.auth.listener=NONE" in result.stderr, result.stderr
+
+
+def a_certificate_listener_takes_certificates_and_no_passwords():
+    add_scram_user("mtls", "admin")
+    shutil.copy(TMP + "/other-ca.crt", TMP + "/clients.crt")
+    broker = HttpBroker("mtls", ["listeners=SSL://127.0.0.1:0", *STORES, "ssl.client.auth=required", AUTHORIZER, "super.users=User:admin",
+                                 "listener.name.ssl.ssl.principal.mapping.rules=RULE:^CN=(.*)$/$1/"]).start()
+    assert user_of(broker, login="admin:secret") == user_of(broker) == 401
+    assert " http.unusable " in broker.text()
+    broker.stop()
+    broker.settings.append(HTTPS)
+    broker.start()
+    assert [user_of(broker, context=tls(name)) for name in ("admin", "eve", "other-admin", None)] == ["admin", "eve", 401, 401]
+    assert user_of(broker, context=tls(), login="admin:secret") == 401
+    assert [broker.send("/metrics", context=tls(name)).status for name in ("admin", "eve", None)] == [200, 403, 401]
+    assert broker.send("/health/ready", context=tls()).status == 200
+    assert re.search(r' login.refused .*mechanism=HTTP-Certificate user="CN=admin"', broker.text())
+    broker.stop()
+    broker.settings.append("listener.name.ssl.ssl.truststore.location=%s/clients.crt" % TMP)  # not the HTTPS port's store
+    broker.start()
+    assert [user_of(broker, context=tls(name)) for name in ("admin", "other-admin")] == [401, "admin"]
+    broker.stop()
+
+
+def a_listener_that_wants_both_gets_both():
+    broker = HttpBroker("both", ["listeners=SASL_SSL://127.0.0.1:0", HTTPS, *STORES, *plain_users("SASL_SSL", "app"),
+                                 "listener.name.sasl_ssl.ssl.client.auth=required"]).start()
+    assert user_of(broker, context=tls("eve"), login="app:secret") == "app"
+    assert [user_of(broker, context=tls(name), login="app:secret") for name in (None, "other-admin")] == [401, 401]
+    assert user_of(broker, context=tls("eve")) == 401
+    broker.stop()
+
+
+def the_https_port_can_require_certificates_of_its_own():
+    broker = HttpBroker("own", [HTTPS, *STORES, "ssl.client.auth=required"]).start()
+    assert [user_of(broker, context=tls(name)) for name in ("eve", "other-admin", None)] == [None, 401, 401]
+    assert broker.send("/health", context=tls()).status == 200
+    broker.stop()
+
+
+def the_first_client_after_a_renewal_gets_the_new_certificate():
+    certify("renewed", "ca", "broker")
+    shutil.copy(TMP + "/broker.pem", TMP + "/live.pem")
+    broker = HttpBroker("renewal", [HTTPS, "listener.name.https.ssl.keystore.location=%s/live.pem" % TMP]).start()
+    os.replace(TMP + "/renewed.pem", TMP + "/live.pem")
+    wait_for(lambda: broker.text().count(" tls.certificate listener=HTTPS") == 2, "the renewal", 60)
+    with open(TMP + "/renewed.crt") as renewed:
+        assert ssl.get_server_certificate(("127.0.0.1", broker.http_port)) == renewed.read()
+    broker.stop()
+
+
+def anonymous_requests_have_the_permissions_of_anonymous_clients():
+    broker = HttpBroker("anonymous", [AUTHORIZER]).start()
+    assert user_of(broker) is None and broker.send("/metrics").status == 403
+    assert broker.ask("POST", "/topics", {"name": "t"})[0] == 403
+    broker.stop()
+    broker = HttpBroker("mixed", [WITH_SASL, *plain_users("SASL_PLAINTEXT", "app")]).start()
+    assert user_of(broker) is None and user_of(broker, login="app:secret") == "app"
+    proxied = {"X-Forwarded-For": "192.0.2.1"}  # cannot reach the open listener on 127.0.0.1
+    assert user_of(broker, headers=proxied) == broker.send("/metrics", headers=proxied).status == 401
+    broker.stop()
+    broker.settings.append("penstock.http.auth.listener=SASL_PLAINTEXT")
+    assert user_of(broker.start()) == 401
+    broker.stop()
+
+
+def secured(name):
+    broker = HttpBroker(name, [WITH_SASL, "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512", AUTHORIZER,
+                               "super.users=User:ANONYMOUS;User:root"]).start()
+    for user in ("root", "eve"):
+        broker.cli("users", "add", user, stdin="secret\n")
+    assert broker.client().create_topic("t")[0] == 0
+    broker.cli("acls", "allow", "eve", "read", "topic", "t")
+    return broker
+
+
+def metrics_settings_and_directories_need_their_permissions():
+    broker = secured("acls")
+
+    def seen():
+        return ([broker.send(path, login="eve:secret").status for path in ("/metrics", "/metrics/partitions")],
+                broker.get("/topics/t", login="eve:secret")["cleanup"], broker.get("/topics", login="eve:secret")["topics"][0]["retention_bytes"],
+                broker.get("/topics/t/partitions", login="eve:secret")["partitions"][0]["dir"] is not None)
+
+    assert seen() == ([403, 403], None, None, False)
+    assert re.search(r' acl.refused principal="User:eve" host=127.0.0.1 operation=DESCRIBE resource=CLUSTER', broker.text())
+    broker.cli("acls", "allow", "eve", "describe", "cluster")
+    broker.cli("acls", "allow", "eve", "describe-configs", "topic", "t")
+    assert seen() == ([200, 200], "delete", -1, True)
+    broker.stop()
+
+
+def a_stream_ends_when_access_is_withdrawn():
+    broker = secured("streams")
+    client = broker.client()
+
+    def follow():
+        stream = broker.send("/api/v1/topics/t/records?from=end&follow=1", login="eve:secret")
+        assert client.produce("t", batch([b"allowed"]))[0] == 0
+        assert "record" in next_line(stream, "record", "end")
+        return stream
+
+    stream = follow()
+    broker.cli("acls", "delete", "eve")
+    assert client.produce("t", batch([b"withdrawn"]))[0] == 0
+    end = next_line(stream, "record", "end")["end"]
+    assert (end["reason"], end["resume"]) == ("denied", None)
+    broker.cli("acls", "allow", "eve", "read", "topic", "t")
+    stream = follow()
+    broker.cli("users", "delete", "eve")
+    assert next_line(stream, "end")["end"]["reason"] == "denied"
+    broker.stop()
+
+
+def the_log_names_the_user():
+    broker = secured("audit")
+    assert user_of(broker, login="eve:guess") == user_of(broker, login='x" reason="forged:guess') == 401
+    assert re.search(r' login.refused peer=127.0.0.1:\d+ mechanism=HTTP-Basic user="eve"', broker.text())
+    assert "guess" not in broker.text() and 'reason="forged' not in broker.text()
+    client = broker.client()
+    client.api_versions()
+    peer = "127.0.0.1:%d" % client.socket.getsockname()[1]
+    connection, = [one for one in broker.get("/connections", login="root:secret")["connections"] if peer in one.values()]
+    assert broker.ask("DELETE", "/connections/" + connection["id"], login="root:secret")[0] == 204
+    assert ' conn.closed_by_operator principal="User:root" host=127.0.0.1 peer=' + peer in broker.text()
+    broker.stop()
+
+
+run(only_one_listeners_accounts_count, a_certificate_listener_takes_certificates_and_no_passwords, a_listener_that_wants_both_gets_both,
+    the_https_port_can_require_certificates_of_its_own, anonymous_requests_have_the_permissions_of_anonymous_clients,
+    metrics_settings_and_directories_need_their_permissions, a_stream_ends_when_access_is_withdrawn, the_log_names_the_user,
+    the_first_client_after_a_renewal_gets_the_new_certificate)
