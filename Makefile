@@ -209,7 +209,7 @@ $(STATIC):
 	$(call say,LINK)
 	$(Q)$(CC) -static -s -o $@ $^ $(ALL_LDFLAGS) $(STATIC_LIBS) 2>$@.log || { cat $@.log; exit 1; }
 
-$(MANUALS) &: $(BUILD)/penstockd $(BUILD)/penstock $(wildcard conf/man/*) tests/clients/example.c
+$(MANUALS) &: $(BUILD)/penstockd $(BUILD)/penstock $(wildcard conf/man/*) broker/docs/options.md tests/clients/example.c
 	$(call say,MAN)
 	$(Q)conf/man/make.sh $(BUILD) $(BUILD)/man
 
@@ -381,6 +381,7 @@ install-files:
 	ln -sf penstock $(DATA)/bash-completion/completions/penstockd
 	install -m 644 conf/completion/_penstock $(DATA)/zsh/site-functions/
 	install -m 644 README.md LICENSE conf/penstock.properties $(DATA)/doc/penstock/
+	for guides in broker/docs client/docs; do install -D -m 644 -t $(DATA)/doc/penstock/$$guides $$guides/* || exit 1; done
 	install -m 644 conf/prometheus/README.md $(addprefix conf/prometheus/,prometheus.yml rules.yml alerts.yml) $(DATA)/penstock/prometheus/
 	install -m 644 conf/grafana/* $(DATA)/penstock/grafana/
 	sed 's|@PREFIX@|$(PREFIX)|; s|@SYSCONFDIR@|$(SYSCONFDIR)|' conf/penstock.service >$(UNIT)/penstock.service

@@ -1,8 +1,8 @@
 #!/bin/sh
 # Writes the manual pages: make.sh BUILD DIRECTORY
 #
-# penstockd(8) gets its list of options from `penstockd --sample-config`, penstock(1) its commands from their own --help, so
-# that neither can say anything else than the programs do.
+# The pages take their text from the programs' --help and from the generated option reference (reference.py), so they cannot
+# disagree with the programs.
 set -eu
 build=$1
 to=$2
@@ -14,16 +14,20 @@ literal() {
     sed -e 's/\\/\\e/g' -e "s/^\\([.']\\)/\\\\\&\\1/"
 }
 
+usage() {
+    printf '.Bd -literal\n'
+    "$build/penstockd" --help | literal
+    echo .Ed
+}
+
+# The sections of the option reference, without Markdown's links and backquotes.
 options() {
-    "$build/penstockd" --sample-config | awk '
-        function escape(text) { gsub(/\\/, "\\e", text); sub(/^[.\x27]/, "\\\\\\&&", text); return text }
-        /^$/ { doc = more = ""; next }
-        /^# / { if (doc == "") doc = substr($0, 3); else more = more (more == "" ? "" : "; ") substr($0, 3); next }
-        /^#[a-z]/ {
-            at = index($0, "=")
-            printf ".It Cm %s Ns = Ns %s\n%s\n", substr($0, 2, at - 2), at == length($0) ? "" : "Ar " substr($0, at + 1), escape(doc)
-            if (more != "") printf "(%s)\n", more
-        }'
+    sed -e '/^## /,$!d' -e '/^$/d' -e 's/\[\([^]]*\)\](#[^)]*)/\1/g' -e 's/`//g' "$here/../../broker/docs/options.md" | literal | awk '
+        sub(/^## /, "") { printf "%s.Ss %s\n.Bl -tag -width indent\n", (NR > 1 ? ".El\n" : ""), $0; next }
+        sub(/^### /, "") { print ".It Cm " $0; next }
+        /^Default: / { print ".br" }
+        { print }
+        END { print ".El" }'
 }
 
 commands() {
@@ -40,13 +44,17 @@ example() {
     echo .Ed
 }
 
-# fill TEMPLATE MARK FUNCTION: the template, with the line MARK replaced by what the function prints
+# fill MARK FUNCTION: copies standard input, and replaces the line MARK with what the function prints
 fill() {
-    sed "/^$2\$/,\$d" "$1"
-    $3
-    sed "1,/^$2\$/d" "$1"
+    while IFS= read -r line; do
+        if [ "$line" = "$1" ]; then
+            "$2" </dev/null
+        else
+            printf '%s\n' "$line"
+        fi
+    done
 }
 
-fill "$here/penstockd.8" @OPTIONS@ options >"$to/penstockd.8"
-fill "$here/penstock.1" @COMMANDS@ commands >"$to/penstock.1"
-fill "$here/libpenstock.3" @EXAMPLE@ example >"$to/libpenstock.3"
+fill @HELP@ usage <"$here/penstockd.8" | fill @OPTIONS@ options >"$to/penstockd.8"
+fill @COMMANDS@ commands <"$here/penstock.1" >"$to/penstock.1"
+fill @EXAMPLE@ example <"$here/libpenstock.3" >"$to/libpenstock.3"

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Writes the generated pages of the manual: reference.py [--check] BUILD
 
-options.md comes from `penstockd --sample-config` and the table of topic settings, commands.md from `penstock --help`.
+options.md comes from `penstockd --sample-config` and the table of topic settings, commands.md from `penstock --help`,
+and client-settings.md from the client's table of options.
 With --check it changes nothing, and fails if a page is out of date."""
 import argparse
 import re
@@ -53,6 +54,15 @@ This page lists every broker option and topic setting. [Configuration](configura
 COMMANDS_HEAD = """# Command reference
 
 This page holds the text of `penstock --help` and of `penstock COMMAND --help` for every command.
+[The command line](command-line.md) is the guide.
+"""
+
+CLIENT_SETTINGS_HEAD = """# Client settings
+
+These settings configure the [`penstock` command](command-line.md) (`-X KEY=VALUE` or `-F FILE`) and the
+[C library](c-library.md) (`pst_config_set`).
+
+## Settings
 """
 
 
@@ -72,6 +82,11 @@ def entry(key: str, description: str, default: str, facts: list[str]) -> str:
 
 def code(value: str) -> str:
     return f"`{value}`" if value else "empty"
+
+
+def value_range(low: str, high: str) -> str:
+    limits = {"INT32_MAX": 2**31 - 1, "INT64_MAX": 2**63 - 1, "INT64_MIN": -2**63}
+    return f"Range: {limits.get(low, low)} to {limits.get(high, high)}"
 
 
 def labelled(fact: str) -> str:
@@ -96,12 +111,11 @@ def broker_options(build: str) -> Iterator[tuple[str, str]]:
 
 def topic_settings() -> Iterator[str]:
     (table,) = ROOT.glob("broker/**/topic_config.def")
-    limits = {"INT32_MAX": str(2**31 - 1), "INT64_MAX": str(2**63 - 1), "INT64_MIN": str(-2**63)}
     for row in re.findall(r"^TOPIC_CONFIG\(.*", table.read_text(), re.M):
         key, kind, low, high, option, default, description = re.fullmatch(
             r'TOPIC_CONFIG\("(.+?)", (\w+), (.+?), (.+?), (?:NULL|"(.+?)"), "(.*?)", "(.*)"\)', row).groups()
         default = f"the broker's [{option}](#{anchor(option)}), normally {code(default)}" if option else code(default)
-        yield entry(key, description, default, [f"Range: {limits.get(low, low)} to {limits.get(high, high)}"] if kind in ("INT", "DOUBLE") else [])
+        yield entry(key, description, default, [value_range(low, high)] if kind in ("INT", "DOUBLE") else [])
 
 
 def anchor(heading: str) -> str:
@@ -127,12 +141,24 @@ def commands_page(build: str) -> str:
     return "\n".join([COMMANDS_HEAD, table, *(f"## {command}\n\n```text\n{text}```\n" for command, text in helps.items())])
 
 
+def client_settings_page(_build: str) -> str:
+    (table,) = ROOT.glob("client/**/options.def")
+    entries = []
+    for row in re.findall(r"^OPTION\(.*", table.read_text(), re.M):
+        key, kind, low, high, default, choices, description = re.fullmatch(
+            r'OPTION\(\w+, "(.+?)", (\w+), (.+?), (.+?), "(.*?)", (?:NULL|"(.*?)"), "(.*)"\)', row).groups()
+        facts = [value_range(low, high)] if kind == "NUMBER" else ["Values: " + choices.strip(",").replace(",", ", ")] if kind == "CHOICE" else []
+        entries.append(entry(key, description.replace('\\"', '"'), code(default), facts))
+    return "\n".join([CLIENT_SETTINGS_HEAD, *entries])
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--check", action="store_true")
     parser.add_argument("build")
     arguments = parser.parse_args()
-    for name, generate in (("broker/docs/options.md", options_page), ("client/docs/commands.md", commands_page)):
+    for name, generate in (("broker/docs/options.md", options_page), ("client/docs/commands.md", commands_page),
+                           ("client/docs/client-settings.md", client_settings_page)):
         text = NOTICE + "\n" + generate(arguments.build)
         if not arguments.check:
             (ROOT / name).write_text(text, encoding="utf-8")

@@ -65,6 +65,8 @@ fi
 %files
 %license /usr/share/doc/penstock/LICENSE
 %doc /usr/share/doc/penstock/README.md
+%doc /usr/share/doc/penstock/broker
+%doc /usr/share/doc/penstock/client
 %doc /usr/share/doc/penstock/penstock.properties
 %dir /etc/penstock
 %config(noreplace) /etc/penstock/penstock.properties

@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 from penstock import BUILD, TMP
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+ROOT = os.getcwd()
 PROGRAMS = os.path.abspath(BUILD)
 FENCE = re.compile(r"^(?P<indent> *)```(?P<language>\w*)\n(?P<text>.*?)^(?P=indent)```$", re.M | re.S)
 NOTE = re.compile(r"^ *<!-- (?P<note>tested by|not run|fails|file|with|output|setup)(?:: (?P<value>[^\n]+))? -->$", re.M)
@@ -97,7 +97,8 @@ class Session:
         write(defaults, self.localize("listeners=PLAINTEXT://127.0.0.1:9092\npenstock.http.listener=http://127.0.0.1:9644\n"
                                       "log.dirs=/var/lib/penstock\n"))
         write(os.path.join(self.control, "bin/penstockd"), '#!/bin/sh\nexec "$PROGRAMS/penstockd" -c "$CONTROL/defaults.properties" "$@"\n', 0o700)
-        addresses = "".join(r"s#([=,]|://)[^=,/]*:%s\b#\1127.0.0.1:%s#g;" % pair for pair in self.ports.items())
+        addresses = "".join(rf"/^listeners=/s#://[^,]*:{usual}\b#://127.0.0.1:{free}#g;s#([=,/])[^=,/]*:{usual}\b#\1localhost:{free}#g;"
+                            for usual, free in self.ports.items())
         write(os.path.join(self.control, "bin/penstock"), f"""#!/bin/sh
 [ "$1" = certs ] || exec "$PROGRAMS/penstock" "$@"
 "$PROGRAMS/penstock" "$@" && find "$HOME" -type f '(' -name '*.properties' -o -name '*.conf' ')' -exec sed -i -E '{addresses}' {{}} +

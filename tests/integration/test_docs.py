@@ -1,7 +1,7 @@
-"""The manual's code blocks work, the commands and options that it names exist, and every Markdown link resolves.
+"""The manual's code blocks work, the commands, options and limits that it names exist, and every Markdown link resolves.
 
 Arguments restrict the test to the pages whose paths contain one of them."""
-import functools, os, re, subprocess, sys, urllib.parse
+import functools, glob, os, re, subprocess, sys, urllib.parse
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
@@ -86,9 +86,20 @@ def unknown_names(page):
             yield "%s: `not run` needs a reason" % block.where
 
 
+def wrong_limits(page):
+    """A comment after a number names the constant that defines it, and the constant's file if the name is not unique."""
+    limits = re.findall(r"([\d,]+)(?: ([KMG])B)? <!-- (?:(\S+) )?([A-Z_]+) -->", read(page))
+    sources = {path: read(path) for path in glob.glob("broker/**/*.[ch]", recursive=True)} if limits else {}
+    for number, unit, file, name in limits:
+        defined = [int(base) << int(shift or 0) for path, text in sources.items() if file in ("", os.path.basename(path))
+                   for base, shift in re.findall(r"#define %s +\(?(?:INT64_C\()?(\d+)[u)]?(?: << (\d+))?" % name, text)]
+        if defined != [int(number.replace(",", "")) << {"": 0, "K": 10, "M": 20, "G": 30}[unit]]:
+            yield "%s: %s is given as %s%s, but the code has %s" % (page, name, number, unit, defined)
+
+
 def page_failures(page):
     try:
-        failures = list(unknown_names(page))
+        failures = [*unknown_names(page), *wrong_limits(page)]
         session = Session(page)
     except AssertionError as failure:
         return [str(failure)]

@@ -1,5 +1,5 @@
-"""What `make install` leaves is whole and works: programs, library, manuals, completion; and so do the README's examples."""
-import os, re, shutil, subprocess, sys
+"""What `make install` leaves is whole and works: programs, library, manuals, completion; and so does the manual's C example."""
+import glob, os, re, shutil, subprocess, sys
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from penstock import BUILD, TMP, Broker, run
@@ -36,7 +36,7 @@ usr/share/penstock/prometheus/alerts.yml
 usr/share/penstock/prometheus/prometheus.yml
 usr/share/penstock/prometheus/rules.yml
 usr/share/zsh/site-functions/_penstock
-""".split()
+""".split() + ["usr/share/doc/penstock/" + guide for guide in glob.glob("*/docs/*", root_dir=ROOT)]
 
 
 def read(*path):
@@ -112,7 +112,8 @@ def manuals_say_all_that_the_programs_say():
     daemon = read(TREE, "usr/share/man/man8/penstockd.8")
     keys = re.findall(r"^#([a-z][\w.]+)=", output(os.path.join(TREE, "usr/sbin/penstockd"), "--sample-config"), re.M)
     assert len(keys) > 50, keys
-    assert re.findall(r"^\.It Cm (\S+) ", daemon, re.M) == keys
+    assert sorted(re.findall(r"^\.It Cm (\S+)$", daemon.split(".Ss Topic settings")[0], re.M)) == sorted(keys)
+    assert ".It Cm retention.ms\n" in daemon and "--check-config" in daemon.split(".Sh OPTIONS")[0]
     commands = re.findall(r"^\.Ss penstock (\w+):", read(TREE, "usr/share/man/man1/penstock.1"), re.M)
     assert commands == re.findall(r"^  (\w+) ", output(PROGRAM, "--help").split("\n\n")[2], re.M), commands
     promised = re.findall(r"\bpst_\w+(?=\()", read(TREE, "usr/include/penstock/penstock.h"))
@@ -150,20 +151,14 @@ def bash_completes_commands_options_and_topics():
         subprocess.run(["zsh", "-n", os.path.join(TREE, "usr/share/zsh/site-functions/_penstock")], check=True)
 
 
-def the_readme_works():
-    blocks = dict(reversed(re.findall(r"^```(sh|c)\n(.*?)^```$", read(ROOT, "README.md"), re.M | re.S)))  # the first of each
-    broker = Broker("readme").start()
+def the_installed_library_works():
+    if SANITIZED:
+        print("the library is not linked into a plain program in this configuration")
+        return
+    examples = re.findall(r"^```c\n(.*?)^```$", read(ROOT, "client/docs/c-library.md"), re.M | re.S)
+    broker = Broker("example").start()
     try:
-        environment = dict(os.environ, PENSTOCK_BROKER="127.0.0.1:%d" % broker.port,
-                           PATH=os.path.dirname(PROGRAM) + ":" + os.environ["PATH"])
-        commands = [line for line in blocks["sh"].splitlines() if "penstock " in line and "make" not in line]
-        assert len(commands) >= 4, commands
-        out = output("sh", "-ec", "\n".join(commands), env=environment)
-        assert out.startswith("hello\n") and "orders" in out, out
-        if SANITIZED:
-            print("the library is not linked into a plain program in this configuration")
-        else:
-            the_c_example_works(blocks["c"], broker.port)
+        the_c_example_works(next(source for source in examples if "acknowledged at offset" in source), broker.port)
         broker.stop()
     finally:
         broker.kill()
@@ -198,4 +193,5 @@ def the_c_example_works(source, port):
 
 run(the_tree_has_every_file_and_no_other, a_second_installation_keeps_the_configuration,
     uninstalling_leaves_the_configuration_alone, the_unit_starts_what_was_installed,
-    manuals_say_all_that_the_programs_say, bash_completes_commands_options_and_topics, the_readme_works)
+    manuals_say_all_that_the_programs_say, bash_completes_commands_options_and_topics,
+    the_installed_library_works)

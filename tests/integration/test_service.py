@@ -155,34 +155,6 @@ def output_that_cannot_be_written_is_a_failure():
         assert result.returncode == 1 and "No space left on device" in result.stderr, (option, result)
 
 
-def the_manual_names_the_limits_of_the_code():
-    root = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../..")
-
-    def read(*path):
-        with open(os.path.join(root, *path)) as f:
-            return f.read()
-
-    manual = read("conf/man/penstockd.8")
-    for path, name, row, said in (
-            ("listeners.h", "LISTENERS_MAX", "listeners", "16;"),
-            ("option_rules.h", "LOG_DIRS_MAX", "log directories", "64;"),
-            ("options_set.c", "FILE_BYTES_MAX", "size of the properties file", "1 MB;"),
-            ("api/call.c", "DECODED_BYTES_MAX", "structure of a request", "64 MB"),
-            ("api/call.c", "ANSWER_BYTES_LOW", "size of an answer", "between 256 MB"),
-            ("metadata/md_topics.c", "PARTITIONS_OF_REQUEST_MAX", "partitions made by a request", "10000,"),
-            ("metadata/image_change.h", "PARTITIONS_OF_TOPIC_MAX", "partitions of a topic", "1000000"),
-            ("log/checkpoint.h", "CHECKPOINT_COUNT_MAX", "partitions of a log directory", "1000000"),
-            ("metadata/metadata.h", "METADATA_CONFIGS_MAX", "settings of a topic or broker", "1000;"),
-            ("log/log_types.h", "BATCH_INFLATED_BYTES_MAX", "size of a batch unpacked", "256 MB;"),
-            ("api/fetch_session.h", "FETCH_SESSION_PARTITIONS_MAX", "partitions of a fetch session", "100000;"),
-            ("log/txn_index.h", "TXN_INDEX_FOUND_MAX", "aborted transactions", "100000 a partition"),
-            ("log/producer_state.h", "PRODUCER_STATE_COUNT_MAX", "idempotent producers", "1000000 a partition")):
-        value = re.search(r"#define %s +\(?(\d+)u?(?: << (\d+))?" % name, read("broker", path))
-        number, unit = re.search(r"(\d+)( MB)?", said).groups()
-        assert int(value[1]) << int(value[2] or 0) == int(number) << (20 if unit else 0), (name, said)
-        assert said in re.search(r"^\.It %s\n(.*)$" % row, manual, re.M)[1], row
-
-
 def help_has_examples_and_every_exit_status():
     text = subprocess.run([DAEMON, "--help"], check=True, capture_output=True, text=True).stdout
     assert "Examples:" in text and "Exit status: 0" in text
@@ -200,4 +172,4 @@ def help_has_examples_and_every_exit_status():
 run(readiness_is_told_to_the_service_manager, a_recovery_says_how_far_it_is_and_clients_wait, sighup_takes_over_what_may_change,
     the_check_refuses_what_the_start_refuses, the_unit_keeps_its_data_where_the_file_says,
     a_line_of_the_file_that_does_not_count_is_told, output_that_cannot_be_written_is_a_failure,
-    the_manual_names_the_limits_of_the_code, help_has_examples_and_every_exit_status)
+    help_has_examples_and_every_exit_status)
