@@ -87,8 +87,7 @@ static void log_mark(const struct partition *partition, enum replica_mark mark,
                  "topic=%s partition=%d reason=\"records may be missing from its log\" effect=\"it does not "
                  "lead until "
                  "it has caught up with another replica\" help=\"if the partition stays without a leader, "
-                 "see DISKS IN "
-                 "A CLUSTER in penstockd(8)\"",
+                 "see Disk problems in the guide clusters.md\"",
                  partition->topic, partition->index);
 }
 

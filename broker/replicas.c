@@ -637,7 +637,7 @@ enum pst_status replicas_load(struct replicas *replicas)
         LOG_ERROR("partition.strays",
                   "count=%u reason=\"the controllers know none of this broker's partitions\" "
                   "effect=\"their folders were renamed to *-stray, and no record was deleted\" help=\"if the "
-                  "controllers have lost their metadata, see DISKS IN A CLUSTER in penstockd(8)\"",
+                  "controllers have lost their metadata, see Disk problems in the guide clusters.md\"",
                   loading.stray_count);
     if (status == PST_OK)
         metadata_topic_each(loading.image, adopt_topic, &loading);

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Brokers join a controller of each supported Kafka release, formatted as the README says, and refuse the others at once.
+"""Brokers join a controller of each supported Kafka release, formatted as clusters.md says, and refuse the others at once.
 
 Arguments choose among the cases, such as 4.4.0 or 3.8.1. Maven fetches each release on first use."""
 import contextlib

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Controllers and brokers, ours and Apache's, that encrypt and log in among themselves, with an authorizer.
 
-Everybody has the same settings, as in penstockd(8), CLUSTERS."""
+Everybody has the same settings, as in broker/docs/clusters.md."""
 import os
 import socket
 import subprocess
