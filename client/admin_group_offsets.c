@@ -187,6 +187,10 @@ pst_err_t pst_alter_group_offsets(struct pst_client *client, const char *group_i
         arena_free(arena);
         return error_set_code(error, PST_ERR_NO_MEMORY);
     }
+    for (int32_t t = 0, i = 0; t < request.topics_count; t++)
+        for (int32_t p = 0; p < request.topics[t].partitions_count; p++)
+            request.topics[t].partitions[p].committed_leader_epoch =
+                cluster_commit_epoch(&client->cluster, &commits[i++]);
     code = coordinator_call_send(client, &call, call_deadline_us(client, timeout_ms), &reply, NULL, error);
     arena_free(arena);
     if (code != PST_ERR_NONE)

@@ -440,6 +440,10 @@ pst_err_t pst_remove_group_members(struct pst_client *client, const char *group_
     free(request.members);
     if (code != PST_ERR_NONE)
         return code;
+    for (size_t i = 0; i < count; i++)
+        if (members[i].member_id == NULL && members[i].instance_id == NULL)
+            return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                             "member %zu has neither a member id nor an instance id", i);
     answer = reply.message;
     code = answer->error_code;
     if (code != PST_ERR_NONE)

@@ -273,6 +273,9 @@ pst_err_t pst_delete_topics(struct pst_client *client, struct pst_topic_removal 
 
     if (code != PST_ERR_NONE)
         return code;
+    for (size_t i = 0; i < count; i++)
+        if (topics[i].name == NULL)
+            return error_set(error, PST_ERR_INVALID_ARGUMENT, "topic %zu has no name", i);
     arena = arena_new(SIZE_MAX / 2);
     message_init(&delete_topics_request_schema, &request);
     request.topics = arena == NULL ? NULL : arena_array(arena, count, sizeof *request.topics);

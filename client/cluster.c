@@ -189,6 +189,21 @@ struct topic *cluster_topic(struct cluster *cluster, const char *name, bool may_
     return topic;
 }
 
+int32_t cluster_commit_epoch(struct cluster *cluster, const struct pst_commit *commit)
+{
+    const struct topic *topic;
+    bool is_first;
+
+    if (commit->leader_epoch != 0)
+        return commit->leader_epoch;
+    pthread_mutex_lock(&cluster->lock);
+    topic = hashmap_get(cluster->topics, str_of(commit->topic));
+    is_first = topic != NULL && commit->partition < topic->partition_count &&
+               topic->leaders[commit->partition].epoch == 0;
+    pthread_mutex_unlock(&cluster->lock);
+    return is_first ? 0 : -1;
+}
+
 struct topic *cluster_topic_by_id(struct cluster *cluster, const struct uuid *id)
 {
     struct topic *found = NULL;

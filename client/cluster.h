@@ -102,6 +102,10 @@ void cluster_close(struct cluster *cluster);
 /* Any thread.  The topic, known or not; new names are asked for, and created by that when may_create and
  * allow.auto.create.topics say so.  NULL: out of memory. */
 struct topic *cluster_topic(struct cluster *cluster, const char *name, bool may_create);
+/* Any thread.  The leader epoch to send for a commit that the application has filled in.  An epoch of 0 may
+ * be a field that was never set, and would make the group's next consumer go back to where epoch 0 ended.  So
+ * 0 becomes -1 unless the partition is known to be in epoch 0. */
+int32_t cluster_commit_epoch(struct cluster *cluster, const struct pst_commit *commit);
 /* Any thread.  Metadata is stale: ask soon, but not oftener than retry.backoff.ms. */
 void cluster_refresh(struct cluster *cluster);
 

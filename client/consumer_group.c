@@ -180,15 +180,25 @@ static void begin_commit(struct pst_consumer *consumer, struct committing *commi
     reactor_run(&consumer->client->reactor, start_commit, &start);
 }
 
+/* The consumer's own positions have exact epochs; commits from the application may not. */
+static void check_epochs(struct pst_consumer *consumer, struct committing *committing, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        committing->commits[i].leader_epoch =
+            cluster_commit_epoch(&consumer->client->cluster, &committing->commits[i]);
+}
+
 /* The reactor keeps the deadline. */
 static pst_err_t commit_and_wait(struct pst_consumer *consumer, struct pst_commit *commits, size_t count,
-                                 int64_t deadline_us)
+                                 bool are_positions, int64_t deadline_us)
 {
     struct committing *committing = committing_new(commits, count);
     pst_err_t code;
 
     if (committing == NULL)
         return PST_ERR_NO_MEMORY;
+    if (!are_positions)
+        check_epochs(consumer, committing, count);
     committing->waited_for = true;
     begin_commit(consumer, committing, deadline_us);
     pthread_mutex_lock(&consumer->lock);
@@ -225,7 +235,8 @@ pst_err_t pst_consumer_commit(struct pst_consumer *consumer, struct pst_commit *
         code = check_commits(commits, count, error);
     }
     if (code == PST_ERR_NONE && count > 0) {
-        code = commit_and_wait(consumer, commits, count, call_deadline_us(consumer->client, timeout_ms));
+        code = commit_and_wait(consumer, commits, count, positions != NULL,
+                               call_deadline_us(consumer->client, timeout_ms));
         for (size_t i = 0; i < count && code != PST_ERR_NONE; i++)
             if (commits[i].outcome.code == code) {
                 error_set(error, code, "%.100s-%d: %.100s", commits[i].topic, commits[i].partition,
@@ -256,6 +267,8 @@ pst_err_t pst_consumer_commit_async(struct pst_consumer *consumer, const struct 
     free(positions);
     if (committing == NULL)
         return error_set_code(error, PST_ERR_NO_MEMORY);
+    if (commits != NULL)
+        check_epochs(consumer, committing, count);
     committing->once = true;
     committing->on_commit = on_commit;
     committing->arg = arg;

@@ -460,8 +460,8 @@ static pst_err_t error_of_offsets(const void *response, int16_t version)
     return PST_ERR_NONE;
 }
 
-static bool fill_offsets(struct txn_offset_commit_request *request, struct arena *arena,
-                         const struct pst_commit *commits, size_t count)
+static bool fill_offsets(struct cluster *cluster, struct txn_offset_commit_request *request,
+                         struct arena *arena, const struct pst_commit *commits, size_t count)
 {
     struct txn_offset_commit_request_partition *partitions = arena_array(arena, count, sizeof *partitions);
 
@@ -478,7 +478,7 @@ static bool fill_offsets(struct txn_offset_commit_request *request, struct arena
         message_init(&txn_offset_commit_request_partition_schema, &partitions[i]);
         partitions[i].partition_index = commits[i].partition;
         partitions[i].committed_offset = commits[i].offset;
-        partitions[i].committed_leader_epoch = commits[i].leader_epoch;
+        partitions[i].committed_leader_epoch = cluster_commit_epoch(cluster, &commits[i]);
         partitions[i].committed_metadata = str_of(commits[i].metadata != NULL ? commits[i].metadata : "");
     }
     return true;
@@ -510,7 +510,7 @@ static pst_err_t send_txn_offsets(struct pst_producer *producer, const struct ps
     request.generation_id = group->generation;
     request.member_id = str_of(group->member_id);
     request.group_instance_id = str_of(group->instance_id);
-    if (arena == NULL || !fill_offsets(&request, arena, commits, count))
+    if (arena == NULL || !fill_offsets(&producer->client->cluster, &request, arena, commits, count))
         code = error_set_code(error, PST_ERR_NO_MEMORY);
     else
         code = coordinator_call_send(producer->client, &call, deadline_us, &reply, NULL, error);
@@ -563,6 +563,9 @@ pst_err_t pst_transaction_send_offsets(struct pst_producer *producer, const stru
 
     if (group == NULL || group->group_id == NULL || (commits == NULL && count > 0))
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "group and commits must be given");
+    for (size_t i = 0; i < count; i++)
+        if (commits[i].topic == NULL || commits[i].partition < 0 || commits[i].offset < 0)
+            return error_set(error, PST_ERR_INVALID_ARGUMENT, "commit %zu is not valid", i);
     code = enter_txn_call(producer, IN(TRANSACTION_OPEN), TRANSACTION_OPEN, &before, error);
     if (code != PST_ERR_NONE || count == 0)
         return code;

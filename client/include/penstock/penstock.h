@@ -17,6 +17,10 @@
  * every failure and is left alone on success.  Results (`ret_...`) are stored only on success unless said
  * otherwise.
  *
+ * Initialising structs.  A field that is left at zero can be a valid value: 0 is a partition and an offset.
+ * Start from the struct's PST_..._INIT where it has one: it selects the defaults.  A struct that is all zeros
+ * is rejected or changes nothing.
+ *
  * Units.  Names end in theirs: _ms, _bytes.  Timestamps are milliseconds since 1970-01-01 UTC.  A timeout of
  * 0 means "do not wait", and PST_TIMEOUT_INFINITE waits without a limit.  Texts are UTF-8 with a terminating
  * NUL.
@@ -158,7 +162,7 @@ struct pst_header {
 /* One record to send.  Start from PST_RECORD_INIT. */
 struct pst_record {
     const char *topic;
-    int32_t partition;    /* or PST_PARTITION_ANY */
+    int32_t partition;    /* or PST_PARTITION_ANY; 0 is the first partition */
     int64_t timestamp_ms; /* or PST_TIMESTAMP_NOW, 0, PST_TIMESTAMP_EPOCH */
     const void *key;      /* NULL: null */
     size_t key_bytes;
@@ -284,6 +288,11 @@ struct pst_assignment {
     int64_t offset; /* 0 and up, or PST_OFFSET_* */
 };
 
+#define PST_ASSIGNMENT_INIT                                                                                  \
+    {                                                                                                        \
+        NULL, 0, PST_OFFSET_RESET                                                                            \
+    }
+
 /* A record received, or an event about a partition. */
 struct pst_message {
     const char *topic;
@@ -339,7 +348,8 @@ PST_PUBLIC pst_err_t pst_consumer_resume(struct pst_consumer *consumer, const ch
  * other error of a partition is returned once, in place of a record, with topic and partition set in *ret
  * (topic NULL: not about one partition); retriable ones are retried in the background and not returned,
  * others stop the partition until a seek.  Unspecific ones (UNKNOWN_SERVER_ERROR, a code of a newer broker)
- * are retried, too, and returned once if they last. */
+ * and CORRUPT_MESSAGE (the broker's log is damaged at this offset) are retried, too, and returned once if
+ * they last. */
 PST_PUBLIC pst_err_t pst_consumer_poll(struct pst_consumer *consumer, int64_t timeout_ms,
                                        struct pst_message *ret, struct pst_error *error);
 /* Up to `room` records of one partition at once; the first decides the return value as above (for a result
@@ -408,6 +418,9 @@ struct pst_partitions {
 PST_PUBLIC pst_err_t pst_consumer_assignment(struct pst_consumer *consumer, const struct pst_partitions **ret,
                                              struct pst_error *error);
 
+/* Start from PST_COMMIT_INIT; the offset must be set.  A leader_epoch of 0 is committed only while this
+ * client knows that the partition is in epoch 0, and as -1 otherwise, so a field left at zero cannot rewind
+ * the group. */
 struct pst_commit {
     const char *topic;
     int32_t partition;
@@ -416,6 +429,14 @@ struct pst_commit {
     const char *metadata;       /* a note kept with the offset; NULL: none */
     struct pst_outcome outcome; /* set by the call */
 };
+
+#define PST_COMMIT_INIT                                                                                      \
+    {                                                                                                        \
+        NULL, 0, -1, -1, NULL,                                                                               \
+        {                                                                                                    \
+            0, ""                                                                                            \
+        }                                                                                                    \
+    }
 
 /* Commits for the group and waits, also for the consumer to join where it has just subscribed.  commits NULL:
  * the positions of all assigned partitions.  Returns the first failure among the outcomes.  KAFKA's
@@ -502,6 +523,14 @@ struct pst_new_topic {
     struct pst_outcome outcome;       /* set by the call */
     uint8_t topic_id[PST_UUID_BYTES]; /* set by the call; zeros: not told */
 };
+
+#define PST_NEW_TOPIC_INIT                                                                                   \
+    {                                                                                                        \
+        NULL, -1, -1, NULL, 0, {0, ""},                                                                      \
+        {                                                                                                    \
+            0                                                                                                \
+        }                                                                                                    \
+    }
 
 /* After a success this call, pst_delete_topics and pst_create_partitions wait up to two seconds, within
  * timeout_ms, until every broker shows the change. */
