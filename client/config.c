@@ -90,6 +90,7 @@ static const char *const foreign_keys[][2] = {
     {"topic.metadata.refresh.interval.ms", "metadata.max.age.ms"},
 };
 
+/* NULL: no key is similar. */
 static const char *nearest_key(const char *key)
 {
     unsigned best = UINT32_MAX;
@@ -107,7 +108,7 @@ static const char *nearest_key(const char *key)
             nearest = options[i].key;
         }
     }
-    return nearest;
+    return best <= 2 + strlen(key) / 4 ? nearest : NULL;
 }
 
 /* The place of `value` in a comma-separated list, and how it is written there; -1: not in it. */
@@ -228,6 +229,8 @@ pst_err_t pst_config_set(struct pst_config *config, const char *key, const char 
     if (config == NULL || key == NULL || value == NULL)
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "config, key and value must be given");
     index = find_client_option(key);
+    if (index < 0 && nearest_key(key) == NULL)
+        return error_set(error, PST_ERR_INVALID_CONFIG, "no configuration key \"%s\"", key);
     if (index < 0)
         return error_set(error, PST_ERR_INVALID_CONFIG, "no configuration key \"%s\"; the nearest is %s", key,
                          nearest_key(key));

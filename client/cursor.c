@@ -1,4 +1,5 @@
 #include "client/cursor.h"
+#include "protocol/error_codes.h"
 
 #include "client/consumer.h"
 
@@ -131,7 +132,7 @@ void cursor_ask_again(struct pst_consumer *consumer, struct cursor *cursor, pst_
 {
     cursor_back_off(consumer, cursor);
     if (cursor->failures == FAILURES_UNTOLD && code != PST_ERR_NONE && code != PST_ERR_CLOSED &&
-        !pst_err_is_retriable(code))
+        (!pst_err_is_retriable(code) || code == KAFKA_CORRUPT_MESSAGE))
         consumer_tell(consumer, cursor, code, cursor->fetch_offset, NULL);
     cluster_refresh(&consumer->client->cluster);
 }

@@ -64,7 +64,7 @@ void cursor_reset(struct pst_consumer *consumer, struct cursor *cursor, pst_err_
 /* Again later. */
 void cursor_back_off(struct pst_consumer *consumer, struct cursor *cursor);
 /* The same, and perhaps of another leader.  An error that lasts, and is not one that Kafka calls retriable,
- * is told once. */
+ * is told once.  So is a damaged batch, which only a repair can remove. */
 void cursor_ask_again(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code);
 /* Until the application moves it; it is told why.  offset, text: as for consumer_tell. */
 void cursor_stop(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code, int64_t offset,

@@ -1,5 +1,6 @@
 /* Who an idempotent producer is: the id and epoch its sequence numbers belong to.  The reactor's thread. */
 #include "client/producer.h"
+#include "protocol/error_codes.h"
 
 #include "msg/init_producer_id.h"
 #include "protocol/api.h"
@@ -47,7 +48,11 @@ static void identity_answered(struct request *request, pst_err_t code, const cha
     producer->asking_identity = false;
     if (code == PST_ERR_NONE && answer->error_code != 0) {
         code = answer->error_code;
-        text = pst_err_text(code);
+        /* A producer ID takes WRITE on any one topic.  Without it, brokers name the older permission on the
+         * cluster. */
+        text = code == KAFKA_CLUSTER_AUTHORIZATION_FAILED
+                   ? "this user lacks the WRITE permission on the topic"
+                   : pst_err_text(code);
     }
     if (code != PST_ERR_NONE) {
         failed(producer, code, text);

@@ -197,6 +197,9 @@ static int check_names(const struct acls *acls, bool whole, struct acl_words *wo
 
         if (name[0] == '\0')
             return cli_usage(&acls->cli, "a name is empty");
+        if (whole && acls->prefix && strcmp(name, "*") == 0)
+            return cli_usage(&acls->cli, "with --prefix, '*' matches only names that start with a star; omit "
+                                         "--prefix to match every name");
         if (words->resource == PST_ACL_TOPIC && star != NULL && strcmp(name, "*") != 0)
             return cli_usage(&acls->cli, "%s: for all that begin so write --prefix %.*s", name,
                              (int)(star - name), name);
@@ -212,6 +215,9 @@ int acl_words_read(const struct acls *acls, bool whole, struct acl_words *ret)
     *ret = (struct acl_words){.principal = read_principal(argv[1]), .resource = PST_ACL_RESOURCE_ANY};
     if (ret->principal == NULL)
         return CLI_FAILED;
+    if (whole && strncasecmp(argv[1], "User:", 5) == 0 && strncmp(argv[1], "User:", 5) != 0)
+        return cli_usage(&acls->cli, "%s would match no user: write User:%s, or the name alone", argv[1],
+                         argv[1] + 5);
     if (argc > 2)
         code = read_operations(acls, argv[2], &ret->operations);
     if (code == CLI_OK && argc > 3)

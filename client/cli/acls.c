@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 static const char usage[] =
     "usage: penstock acls allow USER OPERATION,... RESOURCE NAME...\n"
@@ -30,6 +31,9 @@ static const char examples[] =
 
 static const struct cli_flag flags[] = {
     {'P', "prefix", NULL, CLI_SWITCH(struct acls, prefix), "allow,deny,delete", "NAME is a prefix"},
+    {0, "allow", NULL, CLI_SWITCH(struct acls, only_allow), "delete", "only ACLs that allow"},
+    {0, "deny", NULL, CLI_SWITCH(struct acls, only_deny), "delete",
+     "only ACLs that deny; without either flag, a terminal asks before it deletes one"},
     {'H', "host", "ADDRESS,...", CLI_TEXT(struct acls, hosts), "allow,deny,delete,check",
      "only for clients at these IP addresses"},
     {'G', "group", "GROUP", CLI_TEXT(struct acls, group), "allow,deny,list",
@@ -198,6 +202,32 @@ static int tell_deletions(const struct acls *acls, const struct pst_acl_deletion
     return code;
 }
 
+/* Deleting a deny can grant access, which is rarely what the person who deletes ACLs expects.  False:
+ * complained. */
+static bool confirm_denies(const struct acls *acls, const struct acl_list *filters)
+{
+    size_t count = 0;
+
+    if (acls->only_allow || acls->only_deny || isatty(STDIN_FILENO) != 1)
+        return true;
+    for (size_t i = 0; i < filters->count; i++) {
+        struct pst_acl filter = filters->at[i];
+        const struct pst_acls *found;
+        struct pst_error error;
+
+        filter.permission = PST_ACL_DENY;
+        if (pst_describe_acls(acls->cli.client, &filter, CLI_TIMEOUT_MS, &found, &error) != 0) {
+            acls_complain(acls, "delete", &error);
+            return false;
+        }
+        count += found->count;
+        pst_result_free(found);
+    }
+    return count == 0 ||
+           cli_confirm(&acls->cli,
+                       "This also deletes a deny, which may grant access (--allow keeps it). Continue?");
+}
+
 static int remove_acls(void *arg)
 {
     struct acls *acls = arg;
@@ -210,7 +240,10 @@ static int remove_acls(void *arg)
 
     if (words.name_count > 0 || acls->prefix)
         entry.pattern = pattern_of(acls);
-    if (code == CLI_OK && (!combine(&words, NULL, entry, &list) || !cli_connect(&acls->cli)))
+    if (acls->only_allow != acls->only_deny)
+        entry.permission = acls->only_allow ? PST_ACL_ALLOW : PST_ACL_DENY;
+    if (code == CLI_OK &&
+        (!combine(&words, NULL, entry, &list) || !cli_connect(&acls->cli) || !confirm_denies(acls, &list)))
         code = CLI_FAILED;
     if (code == CLI_OK &&
         pst_delete_acls(acls->cli.client, list.at, list.count, CLI_TIMEOUT_MS, &deletions, &error) != 0) {

@@ -9,10 +9,11 @@
 
 struct acls {
     struct cli cli;
-    const char *hosts; /* -H: a list; NULL: everywhere */
-    const char *topic; /* -t */
-    const char *group; /* -G */
-    bool prefix;       /* names are beginnings */
+    const char *hosts;          /* -H: a list; NULL: everywhere */
+    const char *topic;          /* -t */
+    const char *group;          /* -G */
+    bool only_allow, only_deny; /* delete */
+    bool prefix;                /* names are beginnings */
 };
 
 /* What the words after the verb are about.  Texts live until acl_words_free. */

@@ -28,6 +28,19 @@ void cli_remark(const struct cli *cli, const char *text)
         cli_complain(cli, "%s", text);
 }
 
+bool cli_confirm(const struct cli *cli, const char *question)
+{
+    char reply[16];
+
+    if (isatty(STDIN_FILENO) != 1 || isatty(STDERR_FILENO) != 1)
+        return true;
+    cli_printf(stderr, "penstock %s: %s [y/N] ", cli->command, question);
+    if (fgets(reply, sizeof reply, stdin) != NULL && (reply[0] == 'y' || reply[0] == 'Y'))
+        return true;
+    cli_complain(cli, "nothing was changed");
+    return false;
+}
+
 /* "": nothing that would always be right. */
 static const char *advice_for(pst_err_t code)
 {

@@ -95,6 +95,8 @@ void cli_forget_settings(struct cli *cli);
 /* Makes cli->client and waits for a broker to answer.  From here on a thread says, without -q, when brokers
  * cannot be reached.  False: the reason was printed. */
 bool cli_connect(struct cli *cli);
+/* Whether the settings log in as this user. */
+bool cli_logs_in_as(const struct cli *cli, const char *user);
 /* Whether a missing topic is created when a client asks for it. */
 bool cli_makes_topics(const struct cli *cli);
 /* How many partitions the topic has.  False: the reason was printed. */
@@ -113,6 +115,9 @@ void cli_complain_code(const struct cli *cli, pst_err_t code, const char *text, 
     __attribute__((format(printf, 4, 5)));
 /* The same for a failed library call. */
 void cli_complain_error(const struct cli *cli, const char *what, const struct pst_error *error);
+/* Asks at a terminal before a risky step.  True if the reply is yes, or if standard input or standard error
+ * is not a terminal. */
+bool cli_confirm(const struct cli *cli, const char *question);
 /* A wrong word on the command line; returns CLI_USAGE. */
 int cli_usage(const struct cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

@@ -1,5 +1,6 @@
 /* Settings of the client that a command line gives: one by one with -X, or files of them with -F. */
 #include "client/cli/cli.h"
+#include "common/jaas.h"
 
 #include "broker/option_value.h"
 #include "common/file_ops.h"
@@ -28,6 +29,27 @@ bool cli_has_setting(const struct cli *cli, const char *key)
         if (cli->keys[i] != NULL && strcmp(cli->keys[i], key) == 0)
             return true;
     return false;
+}
+
+bool cli_logs_in_as(const struct cli *cli, const char *user)
+{
+    struct str jaas = str_of(pst_config_get(cli->config, "sasl.jaas.config"));
+    struct jaas_module module;
+    struct arena *arena;
+    struct buf reason;
+    bool same;
+
+    if (strncmp(pst_config_get(cli->config, "security.protocol"), "SASL_", 5) != 0)
+        return false;
+    if (jaas.length == 0)
+        return strcmp(pst_config_get(cli->config, "sasl.username"), user) == 0;
+    arena = arena_new(FILE_BYTES_MAX);
+    buf_init(&reason, PST_ERROR_TEXT_BYTES);
+    same = arena != NULL && jaas_parse(jaas, arena, &module, &reason) == PST_OK &&
+           str_equal_text(jaas_option(&module, "username"), user);
+    buf_free(&reason);
+    arena_free(arena);
+    return same;
 }
 
 void cli_forget_settings(struct cli *cli)
@@ -82,12 +104,31 @@ bool cli_set_pair(struct cli *cli, const char *pair)
 /* Whether the key belongs to a program in Java, and means nothing to a command. */
 static bool is_of_programs(const char *key)
 {
-    static const char *const beginnings[] = {"key.serializer",   "key.deserializer",
-                                             "value.serializer", "value.deserializer",
-                                             "interceptor.",     "metric.",
-                                             "metrics.",         "client.dns.lookup",
-                                             "partitioner.",     "enable.metrics.push",
-                                             "internal.",        "log4j."};
+    static const char *const beginnings[] = {"key.serializer",
+                                             "key.deserializer",
+                                             "value.serializer",
+                                             "value.deserializer",
+                                             "interceptor.",
+                                             "metric.",
+                                             "metrics.",
+                                             "client.dns.lookup",
+                                             "partitioner.",
+                                             "enable.metrics.push",
+                                             "internal.",
+                                             "log4j.",
+                                             "schema.registry.",
+                                             "basic.auth.",
+                                             "bearer.auth.",
+                                             "auto.register.schemas",
+                                             "use.latest.version",
+                                             "specific.avro.",
+                                             "key.subject.",
+                                             "value.subject.",
+                                             "max.poll.records",
+                                             "default.api.timeout.ms",
+                                             "exclude.internal.topics",
+                                             "metadata.max.idle.ms",
+                                             "metadata.recovery."};
 
     for (size_t i = 0; i < sizeof beginnings / sizeof beginnings[0]; i++)
         if (strncmp(key, beginnings[i], strlen(beginnings[i])) == 0)
@@ -120,7 +161,7 @@ static enum pst_status load_client_setting(void *arg, const char *key, const cha
         cli_complain(cli, "%s:%u: %s", loading->path, line, error.text);
         loading->failed = true;
     } else if (!cli->quiet) {
-        cli_complain(cli, "%s:%u: %s; passed over", loading->path, line, error.text);
+        cli_complain(cli, "%s:%u: %s; ignored", loading->path, line, error.text);
     }
     explicit_bzero(text, strlen(text));
     free(text);

@@ -112,6 +112,34 @@ static void tell_gap(const struct consume *consume, const struct part *part, int
                      (long long)low);
 }
 
+/* An open transaction holds back all later records, so the partition may look shorter than it is. */
+static void tell_open_transaction(const struct consume *consume, struct part *part)
+{
+    int64_t high, stable;
+
+    if (consume->cli.quiet || !consume->exit_at_end || part->ended ||
+        strcmp(pst_config_get(consume->cli.config, "isolation.level"), "read_committed") != 0 ||
+        pst_consumer_bounds(consume->consumer, part->topic, part->partition, NULL, &high, &stable, NULL) !=
+            0 ||
+        stable < 0 || stable >= high || stable >= part->stop)
+        return;
+    cli_complain(&consume->cli,
+                 "%s %d: offsets %lld to %lld are not shown, because the transaction at offset %lld is still "
+                 "open; -u shows them",
+                 part->topic, part->partition, (long long)stable, (long long)high - 1, (long long)stable);
+}
+
+static void complain_poll(const struct consume *consume, const struct pst_message *about,
+                          const struct pst_error *error)
+{
+    cli_complain_error(&consume->cli, "consume", error);
+    if ((error->code == KAFKA_CORRUPT_MESSAGE || error->code == PST_ERR_CORRUPT) && about->topic != NULL)
+        cli_complain(
+            &consume->cli,
+            "%s %d is damaged at offset %lld; on the broker, penstock dump --verify shows the damage",
+            about->topic, about->partition, (long long)about->offset);
+}
+
 /* All of one partition.  False: out of memory. */
 static bool print_consumed(struct consume *consume, const struct pst_message *messages, size_t count)
 {
@@ -174,13 +202,14 @@ static int read_all(struct consume *consume)
             if (part != NULL) {
                 tell_gap(consume, part, messages[0].offset);
                 part->next = messages[0].offset;
+                tell_open_transaction(consume, part);
                 end_part(consume, part);
             }
         } else if (code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION && consume->group == NULL &&
                    !consume->exit_at_end) {
             consume->topic_gone = true; /* a new one of its name is read, too */
         } else if (code != 0 && code != PST_ERR_TIMED_OUT) {
-            cli_complain_error(&consume->cli, "consume", &error);
+            complain_poll(consume, &messages[0], &error);
             return CLI_FAILED;
         }
         if (count > 0 && !print_consumed(consume, messages, count)) {

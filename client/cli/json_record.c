@@ -2,58 +2,163 @@
 
 #include "common/json_reader.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 enum { FIELD_KEY = 1, FIELD_KEY_BYTES = 2, FIELD_VALUE = 4, FIELD_VALUE_BYTES = 8, FIELD_HEADER_BYTES = 16 };
 
-/* [name, value, name, value ...], as text or base64.  False: the reader knows the problem, or out of memory.
- */
-static bool read_headers(struct json_record *it, struct json_reader *reader, bool in_base64, unsigned *seen)
+#define DEPTH_MAX 200
+
+struct record_parser {
+    struct json_record *it;
+    struct json_reader reader;
+    struct str line;
+    char *copy; /* of the line, made for the first value that is sent as JSON text */
+    unsigned seen;
+};
+
+static bool skip_digits(const char **at, const char *end)
 {
-    bool (*read)(struct json_reader * reader, struct str * ret) = in_base64 ? json_bytes : json_text;
-    size_t count = 0;
+    const char *start = *at;
 
-    if (!json_enter(reader, '['))
+    while (*at < end && **at >= '0' && **at <= '9')
+        ++*at;
+    return *at > start;
+}
+
+static bool is_json_literal(struct str word)
+{
+    const char *at = word.at, *end = at + word.length;
+
+    if (str_equal_text(word, "true") || str_equal_text(word, "false") || str_equal_text(word, "null"))
+        return true;
+    at += *at == '-';
+    if (at < end && *at == '0')
+        at++;
+    else if (!skip_digits(&at, end))
         return false;
-    while (json_more(reader, ']')) {
-        struct str name, value;
+    if (at < end && *at == '.' && (at++, !skip_digits(&at, end)))
+        return false;
+    if (at == end || (*at != 'e' && *at != 'E'))
+        return at == end;
+    at++;
+    at += at < end && (*at == '+' || *at == '-');
+    return skip_digits(&at, end) && at == end;
+}
 
-        if (!read(reader, &name) || !json_more(reader, ']') || !read(reader, &value) || name.at == NULL)
+/* Skips white space.  '\0': the line has ended. */
+static char next_character(struct json_reader *reader)
+{
+    while (reader->at < reader->end && json_record_is_blank(reader->at, 1))
+        reader->at++;
+    return reader->at < reader->end ? *reader->at : '\0';
+}
+
+static bool check_json_value(struct json_reader *reader, unsigned depth)
+{
+    char first = next_character(reader);
+    const char *start = reader->at;
+    struct str name;
+
+    if (first != '{' && first != '[')
+        return json_skip(reader) &&
+               (first == '"' || is_json_literal(str_of_bytes(start, (size_t)(reader->at - start))) ||
+                json_fail(reader, "expected a JSON value"));
+    if (depth == DEPTH_MAX)
+        return json_fail(reader, "the value is nested too deeply");
+    json_enter(reader, first);
+    while (json_more(reader, first == '{' ? '}' : ']'))
+        if ((first == '{' && !json_name(reader, &name)) || !check_json_value(reader, depth + 1))
             return false;
-        if (count == it->header_capacity) {
-            size_t capacity = count == 0 ? 16 : count * 2;
-            struct pst_header *larger = realloc(it->headers, capacity * sizeof *larger);
+    return reader->problem == NULL;
+}
 
-            if (larger == NULL)
-                return false;
-            it->headers = larger;
-            it->header_capacity = capacity;
-        }
-        if (in_base64 || (*seen & FIELD_HEADER_BYTES) == 0)
-            it->headers[count] = (struct pst_header){name.at, name.length, value.at, value.length};
-        count++;
+/* A string gives its content, null gives null, and any other value gives its JSON text.  The reader decodes
+ * strings in place, so such a value is checked in the copy. */
+static bool read_any(struct record_parser *parser, struct str *ret)
+{
+    struct json_reader *reader = &parser->reader, check;
+    char first = next_character(reader);
+    size_t offset = (size_t)(reader->at - parser->line.at);
+
+    if (first == '"' || first == 'n')
+        return json_text(reader, ret);
+    if (parser->copy == NULL && (parser->copy = str_dup(parser->line)) == NULL)
+        return json_fail(reader, "out of memory");
+    check = json_reader_of(parser->copy + offset, parser->line.length - offset);
+    if (!check_json_value(&check, 0))
+        return json_fail(reader, check.problem);
+    *ret = str_of_bytes(reader->at, (size_t)(check.at - parser->copy) - offset);
+    reader->at += ret->length;
+    return true;
+}
+
+static bool read_base64(struct record_parser *parser, struct str *ret)
+{
+    return json_bytes(&parser->reader, ret);
+}
+
+static bool store_header(struct json_record *it, struct str name, struct str value)
+{
+    if (it->record.header_count == it->header_capacity) {
+        size_t capacity = it->header_capacity == 0 ? 16 : it->header_capacity * 2;
+        struct pst_header *larger = realloc(it->headers, capacity * sizeof *larger);
+
+        if (larger == NULL)
+            return false;
+        it->headers = larger;
+        it->header_capacity = capacity;
     }
-    if (in_base64)
-        *seen |= FIELD_HEADER_BYTES;
+    it->headers[it->record.header_count++] =
+        (struct pst_header){name.at, name.length, value.at, value.length};
     it->record.headers = it->headers;
-    it->record.header_count = count;
+    return true;
+}
+
+/* [name, value, name, value ...] as text or base64, or {name: value, ...}, or null. */
+static bool read_headers(struct record_parser *parser, bool in_base64)
+{
+    bool (*read)(struct record_parser * parser, struct str * ret) = in_base64 ? read_base64 : read_any;
+    struct json_reader *reader = &parser->reader;
+    bool is_object = !in_base64 && next_character(reader) == '{';
+    bool counts = in_base64 || (parser->seen & FIELD_HEADER_BYTES) == 0;
+
+    if (json_take_null(reader))
+        return true;
+    if (!json_enter(reader, is_object ? '{' : '['))
+        return false;
+    if (counts)
+        parser->it->record.header_count = 0;
+    if (in_base64)
+        parser->seen |= FIELD_HEADER_BYTES;
+    while (json_more(reader, is_object ? '}' : ']')) {
+        struct str name, value;
+        bool named = is_object
+                         ? json_name(reader, &name)
+                         : (in_base64 ? json_bytes : json_text)(reader, &name) && json_more(reader, ']');
+
+        if (!named || name.at == NULL || !read(parser, &value))
+            return json_fail(reader, "expected names and values in turn");
+        if (counts && !store_header(parser->it, name, value))
+            return json_fail(reader, "out of memory");
+    }
     return reader->problem == NULL;
 }
 
 /* The bytes have the last word over the text beside them, whatever their order. */
-static bool read_record_part(struct json_reader *reader, unsigned *seen, unsigned field, const void **ret,
+static bool read_record_part(struct record_parser *parser, unsigned field, const void **ret,
                              size_t *ret_length)
 {
     bool in_base64 = (field & (FIELD_KEY_BYTES | FIELD_VALUE_BYTES)) != 0;
     struct str part = str_null();
 
-    if (!(in_base64 ? json_bytes : json_text)(reader, &part))
+    if (!(in_base64 ? read_base64 : read_any)(parser, &part))
         return false;
-    if (in_base64 || (*seen & field << 1) == 0) {
+    if (in_base64 || (parser->seen & field << 1) == 0) {
         *ret = part.at;
         *ret_length = part.length;
     }
-    *seen |= field;
+    parser->seen |= field;
     return true;
 }
 
@@ -89,20 +194,21 @@ static bool read_partition(struct json_reader *reader, int32_t *ret)
     return true;
 }
 
-static bool read_member(struct json_record *it, struct json_reader *reader, struct str name, unsigned *seen)
+static bool read_member(struct record_parser *parser, struct str name)
 {
-    struct pst_record *record = &it->record;
+    struct pst_record *record = &parser->it->record;
+    struct json_reader *reader = &parser->reader;
 
     if (str_equal_text(name, "payload") || str_equal_text(name, "value"))
-        return read_record_part(reader, seen, FIELD_VALUE, &record->value, &record->value_bytes);
+        return read_record_part(parser, FIELD_VALUE, &record->value, &record->value_bytes);
     if (str_equal_text(name, "payload_base64") || str_equal_text(name, "value_base64"))
-        return read_record_part(reader, seen, FIELD_VALUE_BYTES, &record->value, &record->value_bytes);
+        return read_record_part(parser, FIELD_VALUE_BYTES, &record->value, &record->value_bytes);
     if (str_equal_text(name, "key"))
-        return read_record_part(reader, seen, FIELD_KEY, &record->key, &record->key_bytes);
+        return read_record_part(parser, FIELD_KEY, &record->key, &record->key_bytes);
     if (str_equal_text(name, "key_base64"))
-        return read_record_part(reader, seen, FIELD_KEY_BYTES, &record->key, &record->key_bytes);
+        return read_record_part(parser, FIELD_KEY_BYTES, &record->key, &record->key_bytes);
     if (str_equal_text(name, "headers") || str_equal_text(name, "headers_base64"))
-        return read_headers(it, reader, name.length > strlen("headers"), seen);
+        return read_headers(parser, name.length > strlen("headers"));
     if (str_equal_text(name, "topic"))
         return read_topic(reader, &record->topic);
     if (str_equal_text(name, "partition"))
@@ -111,29 +217,41 @@ static bool read_member(struct json_record *it, struct json_reader *reader, stru
         return read_timestamp(reader, &record->timestamp_ms);
     if (str_equal_text(name, "offset") || str_equal_text(name, "tstype") || str_equal_text(name, "broker"))
         return json_skip(reader); /* the broker's to say */
-    if (reader->problem == NULL)  /* a slip in "payload" would delete what the key had */
-        reader->problem =
-            "a member that no record has; known are topic, partition, ts, headers, key, payload";
+    /* ignoring a misspelt "payload" would send a tombstone */
+    return json_fail(reader, "unknown field; the fields are topic, partition, ts, headers, key and payload");
+}
+
+bool json_record_read(struct json_record *it, char *line, size_t length)
+{
+    struct record_parser parser = {
+        .it = it, .reader = json_reader_of(line, length), .line = str_of_bytes(line, length)};
+    struct json_reader *reader = &parser.reader;
+    struct str name, failed = str_null();
+
+    it->record = (struct pst_record)PST_RECORD_INIT;
+    json_enter(reader, '{');
+    while (json_more(reader, '}') && json_name(reader, &name))
+        if (!read_member(&parser, name))
+            failed = name;
+    free(parser.copy);
+    if (json_end(reader) && (parser.seen & (FIELD_VALUE | FIELD_VALUE_BYTES)) != 0)
+        return true;
+    if (failed.at != NULL)
+        snprintf(it->problem, sizeof it->problem, "\"%.*s\": %s",
+                 (int)(failed.length < 40 ? failed.length : 40), failed.at, reader->problem);
+    else
+        snprintf(it->problem, sizeof it->problem, "%s",
+                 reader->problem != NULL ? reader->problem
+                                         : "no payload; \"payload\":null sends a tombstone");
     return false;
 }
 
-bool json_record_read(struct json_record *it, char *line, size_t length, const char **ret_problem)
+bool json_record_is_blank(const char *line, size_t length)
 {
-    struct json_reader reader = json_reader_of(line, length);
-    unsigned seen = 0;
-    struct str name;
-    bool read;
-
-    it->record = (struct pst_record)PST_RECORD_INIT;
-    read = json_enter(&reader, '{');
-    while (read && json_more(&reader, '}'))
-        read = json_name(&reader, &name) && read_member(it, &reader, name, &seen);
-    if (read && json_end(&reader) && (seen & (FIELD_VALUE | FIELD_VALUE_BYTES)) != 0)
-        return true;
-    *ret_problem = reader.problem != NULL ? reader.problem
-                   : read                 ? "no payload (null is one)"
-                                          : "expected a list of names and values as headers";
-    return false;
+    for (size_t i = 0; i < length; i++)
+        if (line[i] != ' ' && line[i] != '\t' && line[i] != '\r' && line[i] != '\n')
+            return false;
+    return true;
 }
 
 void json_record_free(struct json_record *it)

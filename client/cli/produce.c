@@ -3,6 +3,7 @@
 #include "client/cli/escape.h"
 #include "client/cli/json_record.h"
 #include "client/cli/lines.h"
+#include "client/cli/print.h"
 #include "protocol/error_codes.h"
 
 #include <errno.h>
@@ -23,7 +24,9 @@ static const char usage[] =
     "standard input).  Lines may end with CR LF.\n"
     "\n"
     "With -J each line is a JSON object as consume -J prints it, with the fields key, payload, headers, ts,\n"
-    "topic and partition.  -t and -p override the last two.\n"
+    "topic and partition.  -t and -p override the last two.  A key or payload that is not a string is sent "
+    "as\n"
+    "its JSON text, and headers may be an object.  Blank lines are skipped.\n"
     "\n"
     "The command exits when the broker has acknowledged every record, with status 1 if a record was not\n"
     "delivered.  After Ctrl-C it still delivers what it has read.  With -X transactional.id=NAME all "
@@ -134,6 +137,12 @@ static const struct cli_flag flags[] = {
     {'a', "acks", "N", CLI_CALL(cli_set_acks), NULL, "all (default), 1 or 0"},
 };
 
+static void advise_on_permission(pst_err_t code, const char *topic)
+{
+    if (code == KAFKA_CLUSTER_AUTHORIZATION_FAILED || code == KAFKA_TOPIC_AUTHORIZATION_FAILED)
+        cli_printf(stderr, "A super user grants it with: penstock acls allow USER write topic %s\n", topic);
+}
+
 /* Thread: the client's. */
 static void produce_delivered(const struct pst_delivery *delivery, void *arg)
 {
@@ -142,9 +151,11 @@ static void produce_delivered(const struct pst_delivery *delivery, void *arg)
     if (delivery->code == 0)
         return;
     produce->failed++;
-    if (!atomic_exchange(&produce->told, true)) /* the first says why, the count how many */
-        cli_complain_code(&produce->cli, delivery->code, delivery->text, "%s %d", delivery->topic,
-                          delivery->partition);
+    if (atomic_exchange(&produce->told, true)) /* the first says why, the count how many */
+        return;
+    cli_complain_code(&produce->cli, delivery->code, delivery->text, "%s %d", delivery->topic,
+                      delivery->partition);
+    advise_on_permission(delivery->code, delivery->topic);
 }
 
 static bool send_record(struct produce *produce, const struct pst_record *record)
@@ -153,6 +164,7 @@ static bool send_record(struct produce *produce, const struct pst_record *record
 
     if (pst_produce(produce->producer, record, NULL, &error) != 0) {
         cli_complain_error(&produce->cli, "record refused", &error);
+        advise_on_permission(error.code, record->topic);
         if (error.code == PST_ERR_UNKNOWN_PARTITION && produce->cli.json && !produce->partition_chosen)
             fputs("With -p any its key chooses one that is there.\n", stderr);
         return false;
@@ -203,11 +215,12 @@ static bool send_line(struct produce *produce, const struct lines *lines, struct
 static bool send_json(struct produce *produce, const struct lines *lines, char *line, size_t length)
 {
     struct pst_record *record = &produce->json.record;
-    const char *problem;
 
-    if (!json_record_read(&produce->json, line, length, &problem)) {
+    if (json_record_is_blank(line, length))
+        return true;
+    if (!json_record_read(&produce->json, line, length)) {
         cli_complain(&produce->cli, "%s, line %llu: %s", lines->name, (unsigned long long)lines->number,
-                     problem);
+                     produce->json.problem);
         return false;
     }
     if (produce->topic != NULL)
@@ -391,6 +404,11 @@ static int run_produce(struct produce *produce)
     if (produce->failed > 0)
         cli_complain(&produce->cli, "%llu of %llu records were not delivered",
                      (unsigned long long)produce->failed, (unsigned long long)produce->sent);
+    if (!sent && !in_transaction && produce->sent > produce->failed)
+        cli_complain(
+            &produce->cli,
+            "records delivered before this error: %llu; sending the same input again would duplicate them",
+            (unsigned long long)(produce->sent - produce->failed));
     return sent && produce->failed == 0 ? CLI_OK : CLI_FAILED;
 }
 

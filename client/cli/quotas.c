@@ -39,7 +39,7 @@ struct quotas {
 static bool take_entity(const struct quotas *quotas, const char *flag, const char *value, const char **ret)
 {
     if (value[0] == '\0') {
-        cli_complain(&quotas->cli, "--%s is empty; '*' means each without a quota of its own", flag);
+        cli_complain(&quotas->cli, "--%s is empty; '*' means the default for all", flag);
         return false;
     }
     *ret = strcmp(value, "*") == 0 ? PST_QUOTA_DEFAULT : value;
@@ -248,9 +248,20 @@ static int alter_quotas(struct quotas *quotas, bool remove)
     return code;
 }
 
+/* Only here: list and delete must still reach quotas that were stored under such names. */
 static int set_quotas(void *arg)
 {
-    return alter_quotas(arg, false);
+    struct quotas *quotas = arg;
+    const char *user = quotas->entity.user, *client = quotas->entity.client_id;
+
+    if (user != NULL && strncasecmp(user, "User:", 5) == 0)
+        return cli_usage(&quotas->cli, "-u %s would match no user: quotas take the name alone, -u %s", user,
+                         user + 5);
+    if ((user != NULL && strchr(user, '*') != NULL && strchr(user, '=') == NULL) ||
+        (client != NULL && strchr(client, '*') != NULL))
+        return cli_usage(&quotas->cli,
+                         "quotas have no patterns: give an exact name, or '*' alone for the default");
+    return alter_quotas(quotas, false);
 }
 
 static int delete_quotas(void *arg)
