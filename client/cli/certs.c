@@ -3,15 +3,19 @@
 #include "client/cli/json_line.h"
 #include "client/cli/print.h"
 
+#include "client/cli/client_files.h"
 #include "client/cli/issuer.h"
 #include "client/cli/offline_user.h"
+#include "client/cli/ownership.h"
+#include "client/cli/password.h"
+#include "common/file_ops.h"
 #include "common/scram.h"
 #include "common/str.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
+#include <netdb.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -25,28 +29,29 @@ static const char usage[] =
     "\n"
     "  ca.pem                 the CA certificate, which brokers and clients trust\n"
     "  ca-key.pem             the CA's key; keep it away from brokers and clients\n"
-    "  broker.pem             the broker's key and certificate; broker.properties is for penstockd -c\n"
-    "  client.pem             a client's key and certificate; client.properties is for -F and Java\n"
+    "  broker.pem             the broker's key and certificate\n"
+    "  broker.properties      the broker's settings, for penstockd -c\n"
+    "  client.pem             a client's key and certificate\n"
+    "  client.properties      that client's settings, for -F and Java\n"
+    "  client.kcat            the same for kcat -F and librdkafka\n"
+    "  client.json            the same for kafka-python\n"
     "\n"
-    "With --user, clients log in with a password instead, and ACLs decide what they may do:\n"
-    "\n"
-    "  data                   the broker's data directory, which holds the first user\n"
-    "  USER.properties        the settings and password of that user, who is a super user\n"
+    "With --user, clients log in with a password instead, and ACLs decide what they may do.  The first user\n"
+    "is a super user.  USER.properties, USER.kcat and USER.json hold its generated password.\n"
     "\n"
     "Later runs add certificates signed by the same CA.\n";
 
 static const char examples[] = "  penstock certs tls\n"
-                               "  penstock certs safe --user admin\n"
+                               "  penstock certs safe --user admin --host broker.example.com\n"
                                "  penstock certs tls --broker kafka-2 --host kafka-2.example.com,10.0.0.2\n"
                                "  penstock certs tls --client alice\n"
                                "  penstock certs tls --client alice --replace\n";
 
-#define AUTHORITY_DAYS  3650
-#define PEM_BYTES_MAX   65536u
-#define NAME_LENGTH_MAX 60u /* a CN has up to 64 characters */
-#define PORT            9093
-#define DATA            "data"
-#define PASSWORD_LENGTH 32u
+#define AUTHORITY_DAYS 3650
+#define PEM_BYTES_MAX  65536u
+#define PORT           9093
+#define DATA           "data"
+#define ADDRESS_BYTES  320
 
 struct certs {
     struct cli cli;
@@ -54,28 +59,17 @@ struct certs {
     const char *user;            /* the first, who logs in; NULL: certificates say who somebody is */
     const char *hosts;           /* where the broker is reached */
     struct buf known_hosts;
+    const char *data;         /* --data; NULL: DATA in the directory, if there is a user */
+    char data_path[PATH_MAX]; /* absolute; "": the settings name none */
+    bool keeps_settings;      /* only the certificate of a broker with logins is renewed */
     int64_t days;
+    int64_t port;
     bool replace;
-    char directory[PATH_MAX];
+    struct out_dir dir;
     struct identity authority;
 };
 
 /* ---- the command line ---- */
-
-/* It becomes a file's name. */
-static bool take_certs_name(const struct certs *certs, const char *name, const char **ret)
-{
-    size_t length = strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-");
-
-    if (length == 0 || name[length] != 0 || length > NAME_LENGTH_MAX || name[0] == '.' ||
-        strcmp(name, "ca") == 0 || strcmp(name, "ca-key") == 0) {
-        cli_complain(&certs->cli, "the name '%s': take up to %u letters, digits, dots and dashes, and not ca",
-                     name, NAME_LENGTH_MAX);
-        return false;
-    }
-    *ret = name;
-    return true;
-}
 
 static bool take_hosts(void *arg, const char *hosts)
 {
@@ -105,21 +99,24 @@ static bool take_broker_name(void *arg, const char *name)
 {
     struct certs *certs = arg;
 
-    return take_certs_name(certs, name, &certs->broker);
+    certs->broker = name;
+    return out_dir_check_name(&certs->cli, name);
 }
 
 static bool take_client_name(void *arg, const char *name)
 {
     struct certs *certs = arg;
 
-    return take_certs_name(certs, name, &certs->client);
+    certs->client = name;
+    return out_dir_check_name(&certs->cli, name);
 }
 
 static bool take_user_name(void *arg, const char *name)
 {
     struct certs *certs = arg;
 
-    return take_certs_name(certs, name, &certs->user);
+    certs->user = name;
+    return out_dir_check_name(&certs->cli, name);
 }
 
 static const struct cli_flag flags[] = {
@@ -130,6 +127,11 @@ static const struct cli_flag flags[] = {
     {0, "client", "NAME", CLI_CALL(take_client_name), NULL,
      "create only this client's files; NAME is its user name"},
     {0, "user", "NAME", CLI_CALL(take_user_name), NULL, "require a login, and create this first user"},
+    {'d', "data", "DIRECTORY", CLI_TEXT(struct certs, data), NULL,
+     "the broker's data directory, new or existing; the broker must be stopped for --user (default with "
+     "--user: data, beside the certificates)"},
+    {0, "port", "N", CLI_NUMBER(struct certs, port, 1, 65535), NULL,
+     "the port in the settings (default: 9093)"},
     {0, "days", "N", CLI_NUMBER(struct certs, days, 1, AUTHORITY_DAYS), NULL,
      "validity in days (default: 730; the CA is valid for 10 years)"},
     {0, "replace", NULL, CLI_SWITCH(struct certs, replace), NULL,
@@ -138,108 +140,41 @@ static const struct cli_flag flags[] = {
 
 /* ---- files ---- */
 
-static void certs_path(const struct certs *certs, const char *name, const char *suffix, char path[PATH_MAX])
-{
-    if (snprintf(path, PATH_MAX, "%s/%s%s", certs->directory, name, suffix) >= PATH_MAX)
-        path[0] = 0; /* no such file */
-}
-
-static bool write_content(int fd, const struct buf *content)
-{
-    size_t written = 0;
-
-    while (written < content->length) {
-        ssize_t count = write(fd, content->at + written, content->length - written);
-
-        if (count < 0 && errno != EINTR)
-            return false;
-        written += count < 0 ? 0 : (size_t)count;
-    }
-    return fsync(fd) == 0;
-}
-
-/* All of the file or nothing: a broker may be reading it. */
-static bool put_certs_file(const struct certs *certs, const char *name, const char *suffix, mode_t mode,
-                           const struct buf *content)
-{
-    char path[PATH_MAX], fresh[PATH_MAX + 4];
-    bool done;
-    int fd;
-
-    certs_path(certs, name, suffix, path);
-    snprintf(fresh, sizeof fresh, "%s.new", path);
-    unlink(fresh);
-    fd = open(fresh, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
-    done = fd >= 0 && content->status == PST_OK && write_content(fd, content);
-    if (fd >= 0)
-        close(fd);
-    if (done)
-        done = (certs->replace ? rename(fresh, path) : link(fresh, path)) == 0;
-    if (!done)
-        cli_complain(&certs->cli, "%s: %s", path, strerror(errno));
-    if (fd >= 0)
-        unlink(fresh);
-    return done;
-}
-
-static bool has_certs_file(const struct certs *certs, const char *name, const char *suffix)
-{
-    char path[PATH_MAX];
-
-    certs_path(certs, name, suffix, path);
-    return access(path, F_OK) == 0;
-}
-
 /* Nothing is written before it is clear that nothing is in the way. */
 static bool has_place(const struct certs *certs, const char *name, const char *option)
 {
     if (name == NULL || certs->replace ||
-        (!has_certs_file(certs, name, ".pem") && !has_certs_file(certs, name, ".properties")))
+        (!out_dir_has(&certs->dir, name, ".pem") && !out_dir_has(&certs->dir, name, ".properties")))
         return true;
     cli_complain(&certs->cli, "%s/%s%s is there already: --replace makes it anew, %s NAME makes another one",
-                 certs->directory, name, has_certs_file(certs, name, ".pem") ? ".pem" : ".properties",
+                 certs->dir.path, name, out_dir_has(&certs->dir, name, ".pem") ? ".pem" : ".properties",
                  option);
     return false;
 }
 
 /* ---- settings that go with the certificates ---- */
 
-static void put_file_setting(const struct certs *certs, const char *key, const char *file, struct buf *to)
+static void put_store(const struct certs *certs, const char *store, const char *name, struct buf *to)
 {
-    buf_printf(to, "%s=", key);
-    for (const char *at = certs->directory; *at != 0; at++)
-        buf_printf(to, *at == '\\' ? "\\\\" : "%c", *at);
-    buf_printf(to, "/%s\n", file);
+    char key[32], path[PATH_MAX];
+
+    buf_printf(to, "ssl.%s.type=PEM\n", store);
+    snprintf(key, sizeof key, "ssl.%s.location", store);
+    out_dir_path(&certs->dir, name, ".pem", path);
+    client_files_put_property(to, key, path);
 }
 
-static void put_trust(const struct certs *certs, struct buf *to)
-{
-    buf_append_text(to, "ssl.truststore.type=PEM\n");
-    put_file_setting(certs, "ssl.truststore.location", "ca.pem", to);
-}
-
-static void put_stores(const struct certs *certs, const char *name, struct buf *to)
-{
-    char file[NAME_LENGTH_MAX + 5];
-
-    snprintf(file, sizeof file, "%s.pem", name);
-    buf_append_text(to, "ssl.keystore.type=PEM\n");
-    put_file_setting(certs, "ssl.keystore.location", file, to);
-    put_trust(certs, to);
-}
-
-/* The broker's first name, as an address has it. */
-static void put_address(const struct certs *certs, struct buf *to)
+/* The broker's first name and its port. */
+static void format_broker_address(const struct certs *certs, char address[ADDRESS_BYTES])
 {
     struct str list = str_of(certs->hosts), host = list;
     bool bare = !str_next_item(&list, &host) || memchr(host.at, ':', host.length) == NULL;
 
-    buf_printf(to, bare ? "%.*s:%d\n" : "[%.*s]:%d\n", STR_FORMAT(host), PORT);
+    snprintf(address, ADDRESS_BYTES, bare ? "%.*s:%d" : "[%.*s]:%d", STR_FORMAT(host), (int)certs->port);
 }
 
 static void write_login_settings(const struct certs *certs, struct buf *to)
 {
-    put_file_setting(certs, "log.dirs", DATA, to);
     buf_printf(
         to,
         "# Users log in with a password (penstock users), and may do what they are allowed (penstock acls).\n"
@@ -253,11 +188,19 @@ static void write_login_settings(const struct certs *certs, struct buf *to)
 static void write_broker_settings(const struct certs *certs, const char *name, struct buf *to)
 {
     const char *protocol = certs->user != NULL ? "SASL_SSL" : "SSL";
+    char address[ADDRESS_BYTES];
 
-    buf_printf(to, "listeners=%s://:%d\nadvertised.listeners=%s://", protocol, PORT, protocol);
-    put_address(certs, to);
+    format_broker_address(certs, address);
+    /* The empty line keeps the settings apart when they are appended to a file without a final newline. */
+    buf_append_text(to, "\n# Written by penstock certs.\n");
+
+    buf_printf(to, "listeners=%s://:%d\nadvertised.listeners=%s://%s\n", protocol, (int)certs->port, protocol,
+               address);
     buf_printf(to, "security.inter.broker.protocol=%s\n", protocol);
-    put_stores(certs, name, to);
+    put_store(certs, "keystore", name, to);
+    put_store(certs, "truststore", "ca", to);
+    if (certs->data_path[0] != '\0')
+        client_files_put_property(to, "log.dirs", certs->data_path);
     if (certs->user != NULL) {
         write_login_settings(certs, to);
         return;
@@ -268,12 +211,41 @@ static void write_broker_settings(const struct certs *certs, const char *name, s
             "ssl.principal.mapping.rules=RULE:^CN=([^,]*)$/$1/,DEFAULT\n");
 }
 
-static void write_client_settings(const struct certs *certs, const char *name, struct buf *to)
+/* password NULL: the client authenticates with its certificate. */
+static bool write_client_settings(const struct certs *certs, const char *name, const char *password)
 {
-    buf_append_text(to, "bootstrap.servers=");
-    put_address(certs, to);
-    buf_append_text(to, "security.protocol=SSL\n");
-    put_stores(certs, name, to);
+    char address[ADDRESS_BYTES], ca[PATH_MAX], key[PATH_MAX];
+    const struct client_files files = {.name = name,
+                                       .bootstrap = address,
+                                       .tls = true,
+                                       .ca_path = ca,
+                                       .key_path = password == NULL ? key : NULL,
+                                       .mechanism = password != NULL ? "SCRAM-SHA-512" : NULL,
+                                       .password = password};
+
+    format_broker_address(certs, address);
+    out_dir_path(&certs->dir, "ca", ".pem", ca);
+    out_dir_path(&certs->dir, name, ".pem", key);
+    return client_files_write(&certs->dir, &files);
+}
+
+/* The broker's user must be able to read the key: through the group of /etc/penstock, or as the owner of
+ * --data. */
+static bool write_broker_files(const struct certs *certs, const char *name, const struct buf *pem)
+{
+    bool by_group = out_dir_is_for_service(&certs->dir);
+    struct stat data;
+    bool by_owner =
+        !by_group && certs->data != NULL && ownership_find(certs->data, &data) && data.st_uid != 0;
+    struct buf settings;
+    bool done;
+
+    buf_init(&settings, PEM_BYTES_MAX);
+    write_broker_settings(certs, name, &settings);
+    done = out_dir_write(&certs->dir, name, ".pem", by_group ? 0640 : 0600, by_owner ? &data : NULL, pem) &&
+           (certs->keeps_settings || out_dir_write(&certs->dir, name, ".properties", 0644, NULL, &settings));
+    buf_free(&settings);
+    return done;
 }
 
 /* ---- making ---- */
@@ -285,7 +257,7 @@ static void tell_made(const struct certs *certs, const char *name, const struct 
     char path[PATH_MAX], date[16] = "";
     struct tm tm;
 
-    certs_path(certs, name, ".pem", path);
+    out_dir_path(&certs->dir, name, ".pem", path);
     if (ASN1_TIME_to_tm(end, &tm) == 1)
         strftime(date, sizeof date, "%Y-%m-%d", &tm);
     if (certs->cli.quiet)
@@ -299,7 +271,7 @@ static void tell_made(const struct certs *certs, const char *name, const struct 
         json_line_end(stdout);
         return;
     }
-    cli_printf(stdout, "created %s, good until %s%s%s\n", path, date, hosts == NULL ? "" : ", for ",
+    cli_printf(stdout, "created %s, valid until %s%s%s\n", path, date, hosts == NULL ? "" : ", for ",
                hosts == NULL ? "" : hosts);
 }
 
@@ -325,8 +297,8 @@ static bool make_authority(struct certs *certs)
            issuer_write_certificate(certs->authority.certificate, &certificate);
     if (!made)
         complain_issuer(certs, "ca");
-    made = made && put_certs_file(certs, "ca-key", ".pem", 0600, &key) &&
-           put_certs_file(certs, "ca", ".pem", 0644, &certificate);
+    made = made && out_dir_write(&certs->dir, "ca-key", ".pem", 0600, NULL, &key) &&
+           out_dir_write(&certs->dir, "ca", ".pem", 0644, NULL, &certificate);
     if (made)
         tell_made(certs, "ca", &certs->authority, NULL);
     buf_free(&key);
@@ -338,10 +310,10 @@ static bool find_authority(struct certs *certs)
 {
     char certificate[PATH_MAX], key[PATH_MAX];
 
-    if (!has_certs_file(certs, "ca", ".pem") && !has_certs_file(certs, "ca-key", ".pem"))
+    if (!out_dir_has(&certs->dir, "ca", ".pem") && !out_dir_has(&certs->dir, "ca-key", ".pem"))
         return make_authority(certs);
-    certs_path(certs, "ca", ".pem", certificate);
-    certs_path(certs, "ca-key", ".pem", key);
+    out_dir_path(&certs->dir, "ca", ".pem", certificate);
+    out_dir_path(&certs->dir, "ca-key", ".pem", key);
     if (issuer_load(certificate, key, &certs->authority))
         return true;
     if (errno != 0)
@@ -360,79 +332,43 @@ static bool make_identity(struct certs *certs, enum identity_use use, const char
                                  .hosts = use == IDENTITY_BROKER ? certs->hosts : NULL,
                                  .days = (int)certs->days};
     struct identity made = {0};
-    struct buf pem, settings;
+    struct buf pem;
     bool done;
 
     buf_init(&pem, PEM_BYTES_MAX);
-    buf_init(&settings, PEM_BYTES_MAX);
     done = issuer_issue(&wish, &certs->authority, &made) && issuer_write_key(made.key, &pem) &&
            issuer_write_certificate(made.certificate, &pem) &&
            issuer_write_certificate(certs->authority.certificate, &pem);
     if (!done)
         complain_issuer(certs, name);
-    if (use == IDENTITY_BROKER)
-        write_broker_settings(certs, name, &settings);
+    else if (use == IDENTITY_BROKER)
+        done = write_broker_files(certs, name, &pem);
     else
-        write_client_settings(certs, name, &settings);
-    done = done && put_certs_file(certs, name, ".pem", 0600, &pem) &&
-           put_certs_file(certs, name, ".properties", 0644, &settings);
+        done = out_dir_write(&certs->dir, name, ".pem", 0600, NULL, &pem) &&
+               write_client_settings(certs, name, NULL);
     if (done)
         tell_made(certs, name, &made, wish.hosts);
     identity_free(&made);
     buf_free(&pem);
-    buf_free(&settings);
     return done;
 }
 
 /* ---- the first user ---- */
 
-/* From 62 letters and digits; those that would come up more often than others are thrown again. */
-static void invent_password(char password[PASSWORD_LENGTH + 1])
-{
-    static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
-    const unsigned count = sizeof letters - 1, even = 256 / count * count;
-    unsigned length = 0;
-
-    while (length < PASSWORD_LENGTH) {
-        uint8_t byte;
-
-        if (getentropy(&byte, 1) != 0)
-            abort();
-        if (byte < even)
-            password[length++] = letters[byte % count];
-    }
-    password[length] = '\0';
-}
-
 static bool make_user(const struct certs *certs)
 {
-    char password[PASSWORD_LENGTH + 1], data[PATH_MAX], path[PATH_MAX];
-    const struct offline_user user = {.data = data,
+    char password[PASSWORD_GENERATED_LENGTH + 1], path[PATH_MAX];
+    const struct offline_user user = {.data = certs->data_path,
                                       .node = 1,
                                       .name = certs->user,
                                       .password = password,
                                       .iterations = SCRAM_ITERATIONS_MAX};
-    struct buf settings;
     bool made;
 
-    invent_password(password);
-    certs_path(certs, DATA, "", data);
-    certs_path(certs, certs->user, ".properties", path);
-    buf_init(&settings, PEM_BYTES_MAX);
-    buf_append_text(&settings, "bootstrap.servers=");
-    put_address(certs, &settings);
-    buf_append_text(&settings, "security.protocol=SASL_SSL\n");
-    put_trust(certs, &settings);
-    buf_printf(&settings,
-               "sasl.mechanism=SCRAM-SHA-512\n"
-               "sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required "
-               "username=\"%s\" password=\"%s\";\n",
-               certs->user, password);
-    made = offline_user_alter(&certs->cli, &user) &&
-           put_certs_file(certs, certs->user, ".properties", 0600, &settings);
+    password_generate(password);
+    out_dir_path(&certs->dir, certs->user, ".properties", path);
+    made = offline_user_alter(&certs->cli, &user) && write_client_settings(certs, certs->user, password);
     explicit_bzero(password, sizeof password);
-    explicit_bzero(settings.at, settings.length);
-    buf_free(&settings);
     if (made && certs->cli.json)
         cli_tell_done(&certs->cli, "created", "user", certs->user);
     else if (made && !certs->cli.quiet)
@@ -442,46 +378,109 @@ static bool make_user(const struct certs *certs)
 
 /* ---- */
 
-static bool open_directory(struct certs *certs, const char *given)
+/* The settings need an absolute path. */
+static bool find_data(struct certs *certs)
 {
-    if ((mkdir(given, 0755) == 0 || errno == EEXIST) && realpath(given, certs->directory) != NULL)
+    char current[PATH_MAX] = "";
+
+    if (certs->data == NULL && certs->user != NULL) {
+        out_dir_path(&certs->dir, DATA, "", certs->data_path);
+        if (out_dir_is_for_service(&certs->dir) && !certs->cli.quiet)
+            cli_complain(
+                &certs->cli,
+                "the packaged service cannot write to %s; for the service, use --data /var/lib/penstock",
+                certs->data_path);
+    }
+    if (certs->data == NULL || realpath(certs->data, certs->data_path) != NULL)
         return true;
-    cli_complain(&certs->cli, "%s: %s", given, strerror(errno));
+    if (errno == ENOENT && certs->data[0] != '\0' &&
+        (certs->data[0] == '/' || getcwd(current, sizeof current) != NULL) &&
+        snprintf(certs->data_path, PATH_MAX, "%s%s%s", current, current[0] != '\0' ? "/" : "", certs->data) <
+            PATH_MAX)
+        return true;
+    cli_complain(&certs->cli, "--data %s: %s", certs->data, strerror(errno));
     return false;
+}
+
+/* Renewing a certificate must not replace settings that have logins and ACLs by settings that have none. */
+static bool has_login_settings(const struct certs *certs, const char *broker)
+{
+    char path[PATH_MAX], *text;
+    size_t length;
+    bool found;
+
+    out_dir_path(&certs->dir, broker, ".properties", path);
+    if (file_read_all(path, PEM_BYTES_MAX, &text, &length) != PST_OK)
+        return false;
+    found = memmem(text, length, "SASL_SSL", strlen("SASL_SSL")) != NULL;
+    free(text);
+    return found;
+}
+
+/* The first name is advertised: the full name if this machine has one that resolves, else localhost. */
+static void put_own_hosts(const struct certs *certs, struct buf *to)
+{
+    const struct addrinfo hints = {.ai_flags = AI_CANONNAME, .ai_socktype = SOCK_STREAM};
+    char own[HOST_NAME_MAX + 1] = "";
+    bool named = gethostname(own, sizeof own - 1) == 0 && own[0] != '\0' && strcmp(own, "localhost") != 0;
+    struct addrinfo *found = NULL;
+    bool resolves = named && getaddrinfo(own, NULL, &hints, &found) == 0;
+
+    if (resolves && found->ai_canonname != NULL && strcmp(found->ai_canonname, own) != 0 &&
+        strncmp(found->ai_canonname, "localhost", strlen("localhost")) != 0)
+        buf_printf(to, "%s,", found->ai_canonname);
+    if (resolves) {
+        buf_printf(to, "%s,", own);
+        freeaddrinfo(found);
+    } else if (!certs->cli.quiet && certs->broker != NULL) {
+        cli_complain(&certs->cli, "this machine has no name that resolves, so the broker advertises "
+                                  "localhost; other machines need --host NAME");
+    }
+    buf_append_text(to, "localhost,127.0.0.1,::1");
+    if (named && !resolves)
+        buf_printf(to, ",%s", own);
 }
 
 /* Without --host: a broker that gets a new certificate keeps its names, and a client goes to the broker that
  * is there. The first time it is this machine. */
 static void find_hosts(struct certs *certs)
 {
-    char path[PATH_MAX], own[HOST_NAME_MAX + 1] = "";
+    char path[PATH_MAX];
 
-    certs_path(certs, certs->broker != NULL ? certs->broker : "broker", ".pem", path);
-    if (!issuer_read_hosts(path, &certs->known_hosts)) {
-        buf_append_text(&certs->known_hosts, "localhost,127.0.0.1,::1");
-        if (gethostname(own, sizeof own - 1) == 0 && own[0] != 0 && strcmp(own, "localhost") != 0)
-            buf_printf(&certs->known_hosts, ",%s", own);
-    }
+    out_dir_path(&certs->dir, certs->broker != NULL ? certs->broker : "broker", ".pem", path);
+    if (!issuer_read_hosts(path, &certs->known_hosts))
+        put_own_hosts(certs, &certs->known_hosts);
     buf_put_u8(&certs->known_hosts, 0);
     certs->hosts = (const char *)certs->known_hosts.at;
 }
 
 static int run_certs(struct certs *certs)
 {
+    bool default_names = certs->broker == NULL && certs->client == NULL;
+
     if (certs->cli.argc != 1)
         return cli_usage(&certs->cli, "name the directory that the certificates are for");
     if (certs->user != NULL && certs->client != NULL)
         return cli_usage(&certs->cli, "--user logs in with a password, --client with a certificate: which?");
-    if (certs->broker == NULL && certs->client == NULL) {
+    if (default_names) {
         certs->broker = "broker";
         certs->client = certs->user == NULL ? "client" : NULL;
     }
     if (certs->broker != NULL && ((certs->client != NULL && strcmp(certs->broker, certs->client) == 0) ||
                                   (certs->user != NULL && strcmp(certs->broker, certs->user) == 0)))
         return cli_usage(&certs->cli, "broker and client need two names");
-    if (!open_directory(certs, certs->cli.argv[0]) || !has_place(certs, certs->broker, "--broker") ||
-        !has_place(certs, certs->client, "--client") || !has_place(certs, certs->user, "--user"))
+    if (!out_dir_open(&certs->dir, &certs->cli, certs->cli.argv[0], certs->replace) || !find_data(certs) ||
+        !has_place(certs, certs->broker, "--broker") || !has_place(certs, certs->client, "--client") ||
+        !has_place(certs, certs->user, "--user"))
         return CLI_FAILED;
+    certs->keeps_settings =
+        certs->broker != NULL && certs->user == NULL && has_login_settings(certs, certs->broker);
+    if (certs->keeps_settings && default_names)
+        certs->client = NULL;
+    if (certs->keeps_settings && certs->hosts != NULL && !certs->cli.quiet)
+        cli_complain(&certs->cli,
+                     "%s.properties is unchanged; if the first host is new, update advertised.listeners",
+                     certs->broker);
     if (certs->hosts == NULL)
         find_hosts(certs);
     if (certs->known_hosts.status != PST_OK || !find_authority(certs) ||
@@ -497,7 +496,7 @@ static const struct cli_syntax syntax = {
 
 int cli_certs(int argc, char **argv)
 {
-    struct certs certs = {.days = 730};
+    struct certs certs = {.days = 730, .port = PORT};
     int code = cli_read(&certs.cli, &syntax, argc, argv, &certs);
 
     buf_init(&certs.known_hosts, PEM_BYTES_MAX);

@@ -1,9 +1,11 @@
 #include "client/cli/offline_user.h"
+#include "client/cli/ownership.h"
 
 #include "broker/offline_credentials.h"
 #include "common/scram.h"
 #include "protocol/error_codes.h"
 
+#include <limits.h>
 #include <string.h>
 
 #define REASON_BYTES_MAX 4096
@@ -47,13 +49,30 @@ static bool check_outcomes(const struct cli *cli, const struct offline_user *use
     return true;
 }
 
+/* They keep the usual mode: only the data directory itself is private.  Opening it reports any error. */
+static void create_parents(const char *data)
+{
+    char path[PATH_MAX];
+
+    snprintf(path, sizeof path, "%s", data);
+    for (char *slash = strchr(path, '/'); slash != NULL && slash[strspn(slash, "/")] != '\0';
+         slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        mkdir(path, 0755);
+        *slash = '/';
+    }
+}
+
 bool offline_user_alter(const struct cli *cli, const struct offline_user *user)
 {
     struct metadata_altered_credential credentials[MECHANISM_COUNT] = {0};
     struct secrets secrets[MECHANISM_COUNT];
     enum pst_status status = PST_OK;
     unsigned count = 0;
+    struct stat owner = {0};
     struct buf reason;
+    mode_t mask;
+    bool owned;
 
     for (size_t i = 0; i < MECHANISM_COUNT; i++) {
         if (user->mechanism != 0 && user->mechanism != (int)mechanisms[i])
@@ -65,14 +84,21 @@ bool offline_user_alter(const struct cli *cli, const struct offline_user *user)
         count++;
     }
     buf_init(&reason, REASON_BYTES_MAX);
+    ownership_find(user->data, &owner);
+    create_parents(user->data);
+    mask = umask(077); /* the metadata holds what a password can be guessed from */
     if (status == PST_OK)
         status = offline_alter_credentials(user->data, user->node, credentials, count, &reason);
+    umask(mask);
+    owned = ownership_restore(cli, user->data, &owner);
     explicit_bzero(secrets, sizeof secrets);
     if (status == PST_BUSY)
-        cli_complain(cli, "%s: a daemon uses it: penstock users changes users there, without --data",
-                     user->data);
+        cli_complain(
+            cli,
+            "%s: a daemon uses it; stop the broker, or change its users with penstock users, without --data",
+            user->data);
     else if (status != PST_OK)
         cli_complain(cli, "%s: %.*s", user->data, STR_FORMAT(buf_view(&reason)));
     buf_free(&reason);
-    return status == PST_OK && check_outcomes(cli, user, credentials, count);
+    return status == PST_OK && owned && check_outcomes(cli, user, credentials, count);
 }

@@ -1,4 +1,5 @@
 #include "client/cli/password.h"
+#include "client/cli/lines.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -16,19 +17,24 @@ void password_free(char *password)
     free(password);
 }
 
-/* The first line, without its end.  NULL: there is none. */
-static char *read_first_line(FILE *in)
+/* The first line, without a byte order mark and line end.  An empty file gives "".  NULL: complained. */
+static char *read_first_line(const struct cli *cli, FILE *in, const char *name)
 {
-    char *line = NULL;
-    size_t room = 0;
-    ssize_t length = getline(&line, &room, in);
+    struct lines lines = {.cli = cli, .file = in, .name = name};
+    char *line = NULL, *password = NULL;
+    size_t length = 0;
+    enum lines_result result = lines_next(&lines, &line, &length);
 
-    if (length < 0) {
-        free(line);
-        return NULL;
-    }
-    line[strcspn(line, "\r\n")] = '\0';
-    return line;
+    if (result == LINES_END)
+        password = strdup("");
+    else if (result == LINES_MORE && memchr(line, '\0', length) != NULL)
+        cli_complain(cli, "%s: the password contains a NUL byte; save the file as UTF-8", name);
+    else if (result == LINES_MORE)
+        password = strndup(line, length);
+    if (lines.line != NULL)
+        explicit_bzero(lines.line, lines.capacity);
+    lines_free(&lines);
+    return password;
 }
 
 /* ---- at a terminal ---- */
@@ -42,7 +48,7 @@ static void show_again(int signal_number)
     raise(signal_number);
 }
 
-static char *ask_silently(const char *question)
+static char *ask_silently(const struct cli *cli, const char *question)
 {
     static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT};
     struct sigaction ending = {.sa_handler = show_again}, before[sizeof signals / sizeof signals[0]];
@@ -56,7 +62,7 @@ static char *ask_silently(const char *question)
     silent.c_lflag &= ~(tcflag_t)ECHO;
     tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent);
     fputs(question, stderr); /* only here: what is typed earlier is thrown away */
-    line = read_first_line(stdin);
+    line = read_first_line(cli, stdin, "the terminal");
     tcsetattr(STDIN_FILENO, TCSADRAIN, &shown);
     fputc('\n', stderr);
     for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++)
@@ -70,8 +76,8 @@ static char *ask_twice(const struct cli *cli, const char *user)
     char *first, *second;
 
     snprintf(question, sizeof question, "New password of %.60s: ", user);
-    first = ask_silently(question);
-    second = first == NULL ? NULL : ask_silently("Once more: ");
+    first = ask_silently(cli, question);
+    second = first == NULL || first[0] == '\0' ? NULL : ask_silently(cli, "Once more: ");
     if (second != NULL && strcmp(first, second) == 0) {
         password_free(second);
         return first;
@@ -87,11 +93,10 @@ static char *ask_twice(const struct cli *cli, const char *user)
 static char *read_file(const struct cli *cli, const char *path)
 {
     FILE *in = fopen(path, "re");
-    char *line = in == NULL ? NULL : read_first_line(in);
+    char *line = in == NULL ? NULL : read_first_line(cli, in, path);
 
-    if (line == NULL)
-        cli_complain(cli, "--password-file %s: %s", path,
-                     in == NULL || ferror(in) != 0 ? strerror(errno) : "the file is empty");
+    if (in == NULL)
+        cli_complain(cli, "--password-file %s: %s", path, strerror(errno));
     if (in != NULL)
         fclose(in);
     return line;
@@ -103,7 +108,9 @@ static bool is_usable(const struct cli *cli, const char *password)
     size_t length = strlen(password);
 
     if (length == 0)
-        cli_complain(cli, "the password is empty");
+        cli_complain(
+            cli, "the password is empty; type one at a terminal, or give it on standard input, in " VARIABLE
+                 " or with --password-file");
     else if ((unsigned char)password[0] <= ' ' || (unsigned char)password[length - 1] <= ' ')
         cli_complain(cli, "the password begins or ends with a blank, which clients would leave out");
     else
@@ -123,13 +130,28 @@ char *password_ask_new(const struct cli *cli, const char *user, const char *path
     } else if (isatty(STDIN_FILENO) == 1) {
         password = ask_twice(cli, user);
     } else {
-        password = read_first_line(stdin);
-        if (password == NULL)
-            cli_complain(cli, "no password: type it at a terminal, or give it on standard input, in " VARIABLE
-                              " or with --password-file");
+        password = read_first_line(cli, stdin, "standard input");
     }
     if (password == NULL || is_usable(cli, password))
         return password;
     password_free(password);
     return NULL;
+}
+
+/* Bytes that would favour some characters are discarded. */
+void password_generate(char password[PASSWORD_GENERATED_LENGTH + 1])
+{
+    static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
+    const unsigned count = sizeof letters - 1, even = 256 / count * count;
+    unsigned length = 0;
+
+    while (length < PASSWORD_GENERATED_LENGTH) {
+        uint8_t byte;
+
+        if (getentropy(&byte, 1) != 0)
+            abort();
+        if (byte < even)
+            password[length++] = letters[byte % count];
+    }
+    password[length] = '\0';
 }

@@ -8,6 +8,10 @@
  * asked twice and shows nothing; else the first line of standard input.  For password_free.  NULL:
  * complained. */
 char *password_ask_new(const struct cli *cli, const char *user, const char *path);
+#define PASSWORD_GENERATED_LENGTH 32u
+/* Random letters and digits. */
+void password_generate(char password[PASSWORD_GENERATED_LENGTH + 1]);
+
 void password_free(char *password); /* leaves nothing in memory; NULL is fine */
 
 #endif

@@ -1,5 +1,6 @@
 #include "client/cli/promote.h"
 #include "client/cli/json_line.h"
+#include "client/cli/ownership.h"
 #include "client/cli/print.h"
 
 #include "broker/log/checkpoint.h"
@@ -193,11 +194,14 @@ int promote_directory(const struct cli *cli, const char *directory, const char *
     struct promotion promotion = {.cli = cli, .controllers = controllers};
     char *path = realpath(directory, NULL);
     int code = CLI_FAILED;
+    struct stat owner = {0};
 
     if (path == NULL) {
         cli_complain(cli, "%s: %s", directory, strerror(errno));
         return CLI_FAILED;
     }
+    ownership_find(path, &owner);
+    umask(umask(0) | 027); /* the bootstrap file holds the SCRAM credentials */
     buf_init(&promotion.bootstrap, BOOTSTRAP_BYTES_MAX);
     promotion.log = join_text(path, "/" METADATA_DIR_NAME);
     promotion.kept = join_text(path, KEPT_SUFFIX);
@@ -213,6 +217,8 @@ int promote_directory(const struct cli *cli, const char *directory, const char *
     }
     metadata_release(promotion.image);
     log_dir_close(promotion.dir);
+    if (has_file(path, META_PROPERTIES_FILE) && !ownership_restore(cli, path, &owner))
+        code = CLI_FAILED;
     buf_free(&promotion.bootstrap);
     free(promotion.log);
     free(promotion.kept);

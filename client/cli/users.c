@@ -1,7 +1,9 @@
 /* penstock users: who can log in with a password. */
 #include "client/cli/cli.h"
+#include "client/cli/client_files.h"
 #include "client/cli/json_line.h"
 #include "client/cli/print.h"
+#include "common/file_ops.h"
 
 #include "client/cli/offline_user.h"
 #include "client/cli/password.h"
@@ -29,6 +31,7 @@ struct users {
     struct cli cli;
     const char *password_file;
     const char *data;
+    const char *client_files;
     int mechanism; /* 0: both */
     int64_t iterations;
     int64_t node;
@@ -53,6 +56,9 @@ static bool take_mechanism(void *arg, const char *name)
 static const struct cli_flag flags[] = {
     {0, "password-file", "FILE", CLI_TEXT(struct users, password_file), "add",
      "read the password from the first line of FILE"},
+    {0, "client-files", "DIRECTORY", CLI_TEXT(struct users, client_files), "add",
+     "generate the password, and write the user's settings for Java, kcat and Python into DIRECTORY, with a "
+     "copy of the CA certificate"},
     {'m', "mechanism", "NAME", CLI_CALL(take_mechanism), "add,delete",
      "only SCRAM-SHA-256 or SCRAM-SHA-512 (default: both)"},
     {'i', "iterations", "N", CLI_NUMBER(struct users, iterations, SCRAM_ITERATIONS_MIN, SCRAM_ITERATIONS_MAX),
@@ -167,6 +173,80 @@ static bool alter_offline(const struct users *users, const char *name, const cha
     return offline_user_alter(&users->cli, &user);
 }
 
+/* ---- --client-files ---- */
+
+#define CA_FILE_BYTES_MAX (4u << 20)
+
+/* Copies the CAs that this command trusts to ca.pem.  *ret_copied false: it trusts the system's.  False:
+ * complained. */
+static bool copy_trusted_cas(const struct out_dir *dir, bool *ret_copied)
+{
+    static const char *const text_keys[] = {"ssl.truststore.certificates", "ssl.ca.pem"};
+    static const char *const path_keys[] = {"ssl.truststore.location", "ssl.ca.location"};
+    const char *marker = "-----BEGIN CERTIFICATE-----";
+    struct buf pem;
+    bool done = true;
+
+    buf_init(&pem, CA_FILE_BYTES_MAX);
+    *ret_copied = false;
+    for (size_t i = 0; i < 2; i++) {
+        const char *path = pst_config_get(dir->cli->config, path_keys[i]);
+        size_t length;
+        char *text;
+
+        buf_append_text(&pem, pst_config_get(dir->cli->config, text_keys[i]));
+        *ret_copied |= path[0] != '\0' || pem.length > 0;
+        if (path[0] != '\0' && file_read_all(path, CA_FILE_BYTES_MAX, &text, &length) == PST_OK) {
+            buf_append(&pem, text, length);
+            free(text);
+        }
+    }
+    if (*ret_copied && (memmem(buf_view(&pem).at, pem.length, marker, strlen(marker)) == NULL ||
+                        memmem(pem.at, pem.length, "PRIVATE KEY", strlen("PRIVATE KEY")) != NULL)) {
+        cli_complain(dir->cli, "--client-files needs the CA in a PEM file that holds no key; name one with "
+                               "ssl.truststore.location");
+        done = false;
+    } else if (*ret_copied) {
+        done = out_dir_write(dir, "ca", ".pem", 0644, NULL, &pem);
+    }
+    buf_free(&pem);
+    return done;
+}
+
+/* The files name the CA by a relative path, because they are meant for another machine. */
+static bool add_with_client_files(const struct users *users, const char *name)
+{
+    const char *protocol = pst_config_get(users->cli.config, "security.protocol");
+    char password[PASSWORD_GENERATED_LENGTH + 1];
+    struct client_files files = {
+        .name = name,
+        .bootstrap = pst_config_get(users->cli.config, "bootstrap.servers"),
+        .tls = strstr(protocol, "SSL") != NULL,
+        .mechanism = pst_scram_name(users->mechanism != 0 ? users->mechanism : PST_SCRAM_SHA_512),
+        .password = password};
+    struct out_dir dir;
+    bool has_ca = false, done;
+
+    if (!out_dir_open(&dir, &users->cli, users->client_files, true))
+        return false;
+    if (out_dir_has(&dir, "ca-key", ".pem")) {
+        cli_complain(&users->cli, "%s holds the CA's key; name a directory that you can hand to %s", dir.path,
+                     name);
+        return false;
+    }
+    if (files.tls && !copy_trusted_cas(&dir, &has_ca))
+        return false;
+    files.ca_path = has_ca ? "ca.pem" : NULL;
+    password_generate(password);
+    done = alter_user(users, name, password, meant_mechanisms(users));
+    if (done && !client_files_write(&dir, &files)) {
+        cli_complain(&users->cli, "the new password of %s could not be saved; run the command again", name);
+        done = false;
+    }
+    explicit_bzero(password, sizeof password);
+    return done;
+}
+
 /* ---- verbs ---- */
 
 static int add_user(void *arg)
@@ -174,19 +254,27 @@ static int add_user(void *arg)
     struct users *users = arg;
     const char *name = users->cli.argv[1];
     unsigned before = 0;
-    char *password;
     bool done;
 
-    if (!is_user_name(&users->cli, name))
+    if (!is_user_name(&users->cli, name) ||
+        (users->client_files != NULL && !out_dir_check_name(&users->cli, name)))
         return CLI_USAGE;
+    if (users->client_files != NULL && (users->data != NULL || users->password_file != NULL))
+        return cli_usage(
+            &users->cli,
+            "--client-files generates a password for a running broker: omit --data and --password-file");
     if (users->data == NULL && (!cli_connect(&users->cli) || !find_credentials(users, name, &before)))
         return CLI_FAILED;
-    password = password_ask_new(&users->cli, name, users->password_file);
-    if (password == NULL)
-        return CLI_FAILED;
-    done = users->data != NULL ? alter_offline(users, name, password)
-                               : alter_user(users, name, password, meant_mechanisms(users));
-    password_free(password);
+    if (users->client_files != NULL) {
+        done = add_with_client_files(users, name);
+    } else {
+        char *password = password_ask_new(&users->cli, name, users->password_file);
+
+        done = password != NULL &&
+               (users->data != NULL ? alter_offline(users, name, password)
+                                    : alter_user(users, name, password, meant_mechanisms(users)));
+        password_free(password);
+    }
     if (done)
         cli_tell_done(&users->cli, before != 0 ? "changed" : "created", "user", name);
     return done ? CLI_OK : CLI_FAILED;
@@ -213,6 +301,9 @@ static int delete_users(void *arg)
             complain_missing(users, name);
             done = false;
         }
+        if (done && users->data == NULL && cli_logs_in_as(&users->cli, name))
+            done = cli_confirm(&users->cli, "You are logged in as this user. If it is the only super user, "
+                                            "only --data on the stopped broker restores access. Delete it?");
         done = done && (users->data != NULL || alter_user(users, name, NULL, there));
         if (done)
             cli_tell_done(&users->cli, "deleted", "user", name);

@@ -29,6 +29,7 @@ take() {
 libraries() {
     mkdir -p "$work/debian"
     echo "Source: penstock" >"$work/debian/control"
+    mkdir -p "$work/${1%%/*}/DEBIAN" # dpkg-shlibdeps finds the package's root by it
     (cd "$work" && dpkg-shlibdeps -O "$@") | sed 's/^shlibs:Depends=//'
 }
 
