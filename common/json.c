@@ -2,9 +2,8 @@
 
 #include <stdio.h>
 
-/* Length of the valid UTF-8 sequence at `at`, 0: none.  The second byte alone can make an overlong form, a
- * surrogate, or a number above U+10FFFF. */
-static size_t utf8_length(const unsigned char *at, size_t left)
+/* The second byte alone can make an overlong form, a surrogate, or a number above U+10FFFF. */
+size_t utf8_length(const unsigned char *at, size_t left)
 {
     unsigned char low = at[0] == 0xe0 ? 0xa0 : at[0] == 0xf0 ? 0x90 : 0x80;
     unsigned char high = at[0] == 0xed ? 0x9f : at[0] == 0xf4 ? 0x8f : 0xbf;

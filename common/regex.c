@@ -1,23 +1,32 @@
 #include "common/regex.h"
 
 #include "common/buf.h"
+#include "common/json.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
 
-#define REPEAT_MAX      1000 /* RE2's own */
-#define WORKSPACE_INTS  6000 /* about 1000 states of the automaton at once */
-#define MATCH_DEPTH_MAX 250  /* of the automaton's own recursion (its rewritten patterns need none) */
-#define HEAP_KIB_MAX    1024
-#define PATTERN_MAX     65536 /* rewritten; longer than any string of the protocol rarely needs */
+#define REPEAT_MAX          1000 /* RE2's own */
+#define WORKSPACE_INTS      6000 /* about 1000 states of the automaton at once */
+#define MATCH_DEPTH_MAX     250  /* of the automaton's own recursion (its rewritten patterns need none) */
+#define HEAP_KIB_MAX        1024
+#define PATTERN_MAX         65536   /* rewritten; longer than any string of the protocol rarely needs */
+#define SEARCH_US_MAX       1000000 /* of CPU time for one subject */
+#define CLOCK_EVERY         256u    /* characters between two readings of the clock */
+#define REPAIRED_BYTES_MAX  (512u << 20)
+#define REPAIRED_BYTES_KEPT (1u << 20)
 
 struct regex {
     pcre2_code *code;
     pcre2_match_data *data;
     pcre2_match_context *context;
+    struct buf repaired; /* the subject of a search as valid UTF-8 */
+    unsigned characters; /* that the search has passed */
+    int64_t deadline_us; /* CPU time; 0: the clock has not been read yet */
     int workspace[WORKSPACE_INTS];
 };
 
@@ -370,15 +379,19 @@ static enum pst_status compile(struct regex *regex, const struct buf *pattern, c
     return PST_OK;
 }
 
-enum pst_status regex_new(struct str pattern, struct regex **ret, char error[REGEX_ERROR_BYTES])
+/* `before` and `after` are in PCRE2's syntax. */
+static enum pst_status new_regex_between(const char *before, struct str pattern, const char *after,
+                                         struct regex **ret, char error[REGEX_ERROR_BYTES])
 {
     struct translation t = {.at = pattern.at, .end = pattern.at + pattern.length};
     struct regex *regex = calloc(1, sizeof *regex);
     enum pst_status status = PST_NOMEM;
 
     buf_init(&t.out, PATTERN_MAX);
+    buf_append_text(&t.out, before);
     while (t.at < t.end)
         translate_item(&t);
+    buf_append_text(&t.out, after);
     if (regex == NULL) {
         status = PST_NOMEM;
     } else if (t.error != NULL || t.out.status == PST_FULL) {
@@ -396,6 +409,44 @@ enum pst_status regex_new(struct str pattern, struct regex **ret, char error[REG
     return PST_OK;
 }
 
+enum pst_status regex_new(struct str pattern, struct regex **ret, char error[REGEX_ERROR_BYTES])
+{
+    return new_regex_between("", pattern, "", ret, error);
+}
+
+/* PCRE2 calls this at each character of a search.  A negative result ends the search. */
+static int check_search_time(pcre2_callout_block *block, void *arg)
+{
+    struct regex *regex = arg;
+    struct timespec now;
+    int64_t now_us;
+
+    (void)block;
+    if (++regex->characters % CLOCK_EVERY != 0 || clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now) != 0)
+        return 0;
+    now_us = (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
+    if (regex->deadline_us == 0)
+        regex->deadline_us = now_us + SEARCH_US_MAX;
+    return now_us < regex->deadline_us ? 0 : PCRE2_ERROR_CALLOUT;
+}
+
+/* With the leading wildcard the automaton tries all starting points in one pass. */
+enum pst_status regex_new_search(struct str pattern, struct regex **ret, char error[REGEX_ERROR_BYTES])
+{
+    struct regex *alone = NULL;
+    enum pst_status status = regex_new(pattern, &alone, error); /* "a)(b" is valid only inside a group */
+
+    regex_free(alone);
+    if (status == PST_OK)
+        status = new_regex_between("(?s:.*)(?C)(?:", pattern, ")", ret, error);
+    if (status == PST_OK) {
+        buf_init(&(*ret)->repaired, REPAIRED_BYTES_MAX);
+        pcre2_set_callout((*ret)->context, check_search_time, *ret);
+        pcre2_set_match_limit((*ret)->context, UINT32_MAX);
+    }
+    return status;
+}
+
 void regex_free(struct regex *regex)
 {
     if (regex == NULL)
@@ -403,6 +454,7 @@ void regex_free(struct regex *regex)
     pcre2_code_free(regex->code);
     pcre2_match_data_free(regex->data);
     pcre2_match_context_free(regex->context);
+    buf_free(&regex->repaired);
     free(regex);
 }
 
@@ -421,4 +473,42 @@ enum pst_status regex_match(struct regex *regex, struct str name)
         return result == PCRE2_ERROR_NOMATCH ? PST_NOT_FOUND : PST_FULL;
     /* of all matches the longest comes first */
     return pcre2_get_ovector_pointer(regex->data)[1] == name.length ? PST_OK : PST_NOT_FOUND;
+}
+
+/* The automaton cannot read invalid UTF-8.  Returns `bytes` itself if it is valid. */
+static struct str as_valid_utf8(struct str bytes, struct buf *copy)
+{
+    const unsigned char *at = (const unsigned char *)bytes.at;
+    size_t copied = 0;
+
+    for (size_t i = 0, length; i < bytes.length; i += length) {
+        length = at[i] < 0x80 ? 1 : utf8_length(at + i, bytes.length - i);
+        if (length > 0)
+            continue;
+        buf_append(copy, at + copied, i - copied);
+        buf_put_u8(copy, (uint8_t)(0xc0 | at[i] >> 6));
+        buf_put_u8(copy, (uint8_t)(0x80 | (at[i] & 0x3f)));
+        length = 1;
+        copied = i + 1;
+    }
+    if (copied == 0)
+        return bytes;
+    buf_append(copy, at + copied, bytes.length - copied);
+    return buf_view(copy);
+}
+
+enum pst_status regex_search(struct regex *regex, struct str bytes)
+{
+    int result;
+
+    buf_reset_to(&regex->repaired, REPAIRED_BYTES_KEPT);
+    bytes = bytes.length == 0 ? STR_LITERAL("") : as_valid_utf8(bytes, &regex->repaired);
+    if (regex->repaired.status != PST_OK)
+        return regex->repaired.status;
+    regex->characters = 0;
+    regex->deadline_us = 0;
+    result = pcre2_dfa_match(regex->code, (PCRE2_SPTR)bytes.at, bytes.length, 0,
+                             PCRE2_ANCHORED | PCRE2_NO_UTF_CHECK | PCRE2_DFA_SHORTEST, regex->data,
+                             regex->context, regex->workspace, WORKSPACE_INTS);
+    return result >= 0 ? PST_OK : result == PCRE2_ERROR_NOMATCH ? PST_NOT_FOUND : PST_FULL;
 }

@@ -1,4 +1,4 @@
-/* Patterns for names: the syntax of RE2 (and RE2/J), and whole names only.
+/* Patterns in the syntax of RE2 (and RE2/J), for whole names or for a search in any bytes.
  *
  * The pattern is checked and rewritten into the part of PCRE2's syntax that means the same (no look-around,
  * no back references, repeats up to 1000), and matched by PCRE2's automaton, which does not backtrack. States
@@ -24,5 +24,13 @@ void regex_free(struct regex *regex);
  * limits.
  */
 MUST_CHECK enum pst_status regex_match(struct regex *regex, struct str name);
+
+/* Like regex_new, but for regex_search only. */
+MUST_CHECK enum pst_status regex_new_search(struct str pattern, struct regex **ret,
+                                            char error[REGEX_ERROR_BYTES]);
+/* Looks for a match anywhere.  A byte that is not valid UTF-8 counts as the Latin-1 character of that number,
+ * so \xff finds the byte 255.  PST_OK, PST_NOT_FOUND; PST_FULL: given up, over the limits or after a second
+ * of CPU time; PST_NOMEM. */
+MUST_CHECK enum pst_status regex_search(struct regex *regex, struct str bytes);
 
 #endif

@@ -12,6 +12,7 @@
 #include "broker/metadata/image.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
+#include "protocol/offset_reset.h"
 
 #include "msg/offset_commit.h"
 #include "msg/offset_delete.h"
@@ -31,6 +32,7 @@ struct reset_topic {
 
 struct reset {
     struct str to; /* earliest, latest, time, offset, shift */
+    enum offset_reset kind;
     int64_t value;
     bool has_value;
     struct reset_topic *topics; /* none: those that have offsets */
@@ -107,18 +109,29 @@ static bool read_reset(struct http_call *call, struct reset *ret)
     return api_body_end(call, &reader);
 }
 
-static bool check_reset(struct http_call *call, const struct reset *reset)
+static bool check_reset(struct http_call *call, struct reset *reset)
 {
-    bool needs_value = str_equal_text(reset->to, "time") || str_equal_text(reset->to, "offset") ||
-                       str_equal_text(reset->to, "shift");
+    static const struct {
+        const char *name;
+        enum offset_reset kind;
+        bool needs_value;
+    } kinds[] = {{"earliest", RESET_EARLIEST, false},
+                 {"latest", RESET_LATEST, false},
+                 {"time", RESET_TIME, true},
+                 {"offset", RESET_OFFSET, true},
+                 {"shift", RESET_SHIFT, true}};
 
-    if (!needs_value && !str_equal_text(reset->to, "earliest") && !str_equal_text(reset->to, "latest"))
-        http_problem(call, 422, NULL, "to", "earliest, latest, time, offset or shift");
-    else if (needs_value && !reset->has_value)
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        if (!str_equal_text(reset->to, kinds[i].name))
+            continue;
+        reset->kind = kinds[i].kind;
+        if (reset->has_value || !kinds[i].needs_value)
+            return true;
         http_problem(call, 422, NULL, "value",
-                     "the time in ms, the offset, or how many records to go on or back");
-    else
-        return true;
+                     "give the time in ms, the offset, or the number of records to shift by");
+        return false;
+    }
+    http_problem(call, 422, NULL, "to", "expected earliest, latest, time, offset or shift");
     return false;
 }
 
@@ -127,7 +140,8 @@ static bool check_reset(struct http_call *call, const struct reset *reset)
 static void add_reset_place(struct reset *reset, const struct group_place *place)
 {
     if (reset->count < PARTITIONS_MAX)
-        reset->places[reset->count++] = *place;
+        reset->places[reset->count] = *place;
+    reset->count++; /* choose_places refuses too many */
 }
 
 /* What the group has committed in each partition of the topic; -1: nothing.  NULL: out of memory. */
@@ -141,28 +155,35 @@ static int64_t *list_committed(struct http_call *call, const struct metadata_top
     for (int32_t i = 0; i < places->count && committed != NULL; i++) {
         if (places->at[i].partition < topic->partition_count &&
             str_equal(places->at[i].topic, metadata_topic_name(topic)))
-            committed[places->at[i].partition] = places->at[i].committed;
+            committed[places->at[i].partition] = places->at[i].offsets.committed;
     }
     return committed;
 }
 
-/* False: out of memory. */
+/* False: the call has ended. */
 static bool add_reset_topic(struct http_call *call, struct reset *reset, const struct reset_topic *wanted,
                             const struct metadata_topic *topic, const struct group_places *places)
 {
     const int64_t *committed = list_committed(call, topic, places);
     int32_t count = wanted->partitions != NULL ? wanted->partition_count : topic->partition_count;
 
-    for (int32_t i = 0; i < count && committed != NULL; i++) {
+    if (committed == NULL) {
+        api_no_memory(call);
+        return false;
+    }
+    for (int32_t i = 0; i < count; i++) {
         struct group_place place = {.topic = wanted->name,
                                     .partition = wanted->partitions != NULL ? wanted->partitions[i] : i};
 
-        if (place.partition >= topic->partition_count)
-            continue;
-        place.committed = committed[place.partition];
+        if (place.partition >= topic->partition_count) {
+            http_problem(call, 422, "UNKNOWN_TOPIC_OR_PARTITION", "topics",
+                         "%.*s %d: there is no such partition", STR_FORMAT(place.topic), place.partition);
+            return false;
+        }
+        place.offsets.committed = committed[place.partition];
         add_reset_place(reset, &place);
     }
-    return committed != NULL;
+    return true;
 }
 
 static bool choose_places(struct http_call *call, struct reset *reset, const struct group_places *places)
@@ -180,10 +201,17 @@ static bool choose_places(struct http_call *call, struct reset *reset, const str
 
         if (!api_require(call, ACL_DESCRIBE, ACL_TOPIC, reset->topics[i].name))
             return false;
-        if (topic != NULL && !add_reset_topic(call, reset, &reset->topics[i], topic, places)) {
-            api_no_memory(call);
+        if (topic == NULL) {
+            http_problem(call, 422, "UNKNOWN_TOPIC_OR_PARTITION", "topics", "%.*s: there is no such topic",
+                         STR_FORMAT(reset->topics[i].name));
             return false;
         }
+        if (!add_reset_topic(call, reset, &reset->topics[i], topic, places))
+            return false;
+    }
+    if (reset->count > PARTITIONS_MAX) {
+        http_problem(call, 422, NULL, "topics", "at most %d partitions can be reset at once", PARTITIONS_MAX);
+        return false;
     }
     if (reset->count > 0)
         return true;
@@ -200,31 +228,15 @@ static void measure_reset(const struct api_env *api, struct reset *reset)
 
     leader_offsets_begin(&offsets, api);
     group_places_measure(&places, &offsets);
-    for (int32_t i = 0; i < reset->count && str_equal_text(reset->to, "time"); i++) {
+    for (int32_t i = 0; i < reset->count && reset->kind == RESET_TIME; i++) {
         const struct group_place *place = &reset->places[i];
 
         reset->targets[i] = NOT_ANSWERED;
         if (!leader_offsets_want(&offsets, place->topic, place->partition, time_ms, &reset->targets[i]))
             reset->targets[i] =
-                topic_offset_at(api->registry, place->topic, place->partition, time_ms, place->end);
+                topic_offset_at(api->registry, place->topic, place->partition, time_ms, place->offsets.end);
     }
     leader_offsets_end(&offsets);
-}
-
-static int64_t target_of(const struct reset *reset, const struct group_place *place, int64_t at_time)
-{
-    int64_t target = reset->value;
-
-    if (str_equal_text(reset->to, "earliest"))
-        return place->start;
-    if (str_equal_text(reset->to, "latest"))
-        return place->end;
-    if (str_equal_text(reset->to, "time"))
-        return at_time < 0 ? place->end : at_time;
-    if (str_equal_text(reset->to, "shift") &&
-        __builtin_add_overflow(place->committed < 0 ? place->start : place->committed, reset->value, &target))
-        target = reset->value < 0 ? place->start : place->end;
-    return target < place->start ? place->start : target > place->end ? place->end : target;
 }
 
 static struct str digest_of(struct http_call *call, const struct reset *reset)
@@ -233,8 +245,9 @@ static struct str digest_of(struct http_call *call, const struct reset *reset)
 
     for (int32_t i = 0; i < reset->count; i++) {
         const struct group_place *place = &reset->places[i];
-        char *text = arena_printf(call->arena, "%.*s %" PRId32 " %" PRId64 " %" PRId64,
-                                  STR_FORMAT(place->topic), place->partition, place->committed, reset->value);
+        char *text =
+            arena_printf(call->arena, "%.*s %" PRId32 " %" PRId64 " %" PRId64, STR_FORMAT(place->topic),
+                         place->partition, place->offsets.committed, reset->value);
 
         sum = sum * 31 + str_hash(str_of(text));
     }
@@ -251,14 +264,14 @@ static void put_plan(struct http_call *call, const struct reset *reset)
     json_open(to, "partitions", '[');
     for (int32_t i = 0; i < reset->count; i++) {
         const struct group_place *place = &reset->places[i];
-        int64_t from = place->committed < place->start ? place->start : place->committed;
+        int64_t from = consumer_first_unread(place->offsets);
 
         again += reset->targets[i] < from ? from - reset->targets[i] : 0;
         skipped += reset->targets[i] > from ? reset->targets[i] - from : 0;
         json_open(to, NULL, '{');
         json_put_text(to, "topic", place->topic);
         json_put_number(to, "partition", place->partition);
-        json_put_known(to, "old", place->committed);
+        json_put_known(to, "old", place->offsets.committed);
         json_put_number(to, "new", reset->targets[i]);
         json_close(to, '}');
     }
@@ -346,14 +359,20 @@ static bool make_plan(struct http_call *call, struct reset *reset)
     measure_reset(call->admin->api, reset);
     for (int32_t i = 0; i < reset->count; i++) {
         const struct group_place *place = &reset->places[i];
+        struct consumer_offsets offsets = place->offsets;
+        int64_t value = reset->kind == RESET_TIME ? reset->targets[i] : reset->value;
+        const char *refusal;
 
-        if (place->start < 0 || place->end < 0 || reset->targets[i] == NOT_ANSWERED) {
-            http_problem(call, 503, "LEADER_NOT_AVAILABLE", "topics",
-                         "partition %d of %.*s cannot be read now; try again, or choose the others",
-                         place->partition, STR_FORMAT(place->topic));
+        if (reset->targets[i] == NOT_ANSWERED)
+            offsets.end = -1;
+        refusal = offset_reset_target(reset->kind, value, offsets, &reset->targets[i]);
+        if (refusal != NULL) {
+            bool is_offline = offsets.start < 0 || offsets.end < 0;
+
+            http_problem(call, is_offline ? 503 : 422, is_offline ? "LEADER_NOT_AVAILABLE" : NULL, "topics",
+                         "%.*s %d: %s", STR_FORMAT(place->topic), place->partition, refusal);
             return false;
         }
-        reset->targets[i] = target_of(reset, place, reset->targets[i]);
     }
     return true;
 }

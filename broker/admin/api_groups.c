@@ -17,20 +17,11 @@
 
 #include <math.h>
 
-#define STALLED_S 60
-
 typedef struct list_groups_response_listed_group listed_group;
 
-/* Says more than a number. */
-static const char *describe_course(const struct group_places *places, bool has_members, int64_t still_s)
+static int64_t ages_deadline_us(const struct http_call *call)
 {
-    if (places->lag < 0)
-        return has_members ? "keeping up" : "empty";
-    if (places->lag == 0)
-        return "keeping up";
-    if (!has_members)
-        return "stopped";
-    return still_s >= STALLED_S ? "stalled" : "behind";
+    return clock_monotonic_us(call->admin->api->clock) + AGES_US_MAX;
 }
 
 static void put_age(struct buf *to, int64_t age_ms)
@@ -39,18 +30,23 @@ static void put_age(struct buf *to, int64_t age_ms)
 }
 
 static void put_lag(struct http_call *call, struct str group, const struct group_places *places,
-                    bool has_members)
+                    bool has_members, int64_t deadline_us)
 {
     struct buf *to = &call->answer;
-    int64_t age_ms = group_places_age_ms(call->admin->api, places);
+    struct group_age age = group_places_age(call->admin->api, places, deadline_us);
     struct lag_series *lags = series_lags(call->series);
-    struct group_course course = {0};
+    struct group_course course = lags == NULL ? (struct group_course){0} : lag_series_course(lags, group);
+    const struct lag_evidence evidence = {.total = places->total,
+                                          .has_members = has_members,
+                                          .oldest_ms = age.is_complete ? age.oldest_ms : -1,
+                                          .waiting_s = course.still_s};
 
-    if (lags != NULL)
-        course = lag_series_course(lags, group);
-    json_put_text(to, "word", str_of(describe_course(places, has_members, course.still_s)));
-    json_put_known(to, "lag_records", places->lag);
-    put_age(to, age_ms);
+    json_put_text(to, "word", str_of(lag_verdict(&evidence)));
+    json_put_known(to, "lag_records", places->total.records);
+    json_put_number(to, "uncommitted_records", places->total.uncommitted);
+    json_put_bool(to, "lag_complete", places->total.unknown == 0);
+    put_age(to, age.oldest_ms);
+    json_put_bool(to, "lag_s_complete", places->total.unknown == 0 && age.is_complete);
     json_put_number(to, "trend", course.trend);
 }
 
@@ -91,6 +87,12 @@ static bool measure_rows(struct http_call *call, struct group_row **rows, size_t
     return group_places_read(call, names, (int32_t)count, places);
 }
 
+static int64_t rank_by_lag(const struct lag_total *total)
+{
+    return total->records < 0 && total->uncommitted > 0 ? total->uncommitted
+                                                        : total->records + total->uncommitted;
+}
+
 /* Those that are looked for.  To be sorted by lag all are measured, else only those of the page. */
 static bool fill_list(struct http_call *call, const struct list_groups_response *response, bool by_lag,
                       struct api_list *list)
@@ -109,7 +111,8 @@ static bool fill_list(struct http_call *call, const struct list_groups_response 
     if (fits && by_lag && !measure_rows(call, rows, count))
         return false;
     for (size_t i = 0; fits && i < count; i++)
-        fits = api_list_add(call, list, by_lag ? rows[i]->places->lag : 0, rows[i]->group->group_id, rows[i]);
+        fits = api_list_add(call, list, by_lag ? rank_by_lag(&rows[i]->places->total) : 0,
+                            rows[i]->group->group_id, rows[i]);
     if (!fits) {
         api_no_memory(call);
         return false;
@@ -120,7 +123,8 @@ static bool fill_list(struct http_call *call, const struct list_groups_response 
     return by_lag || measure_rows(call, rows, list->page_count);
 }
 
-static bool put_listed(struct http_call *call, const listed_group *group, const struct group_places *places)
+static bool put_listed(struct http_call *call, const listed_group *group, const struct group_places *places,
+                       int64_t deadline_us)
 {
     struct group_view view;
 
@@ -131,19 +135,21 @@ static bool put_listed(struct http_call *call, const listed_group *group, const 
     json_put_text(&call->answer, "protocol", group->group_type);
     json_put_text(&call->answer, "state", group->group_state);
     json_put_number(&call->answer, "members", view.member_count);
-    put_lag(call, group->group_id, places, view.member_count > 0);
+    put_lag(call, group->group_id, places, view.member_count > 0, deadline_us);
     json_close(&call->answer, '}');
     return true;
 }
 
 static bool put_page(struct http_call *call, const struct api_list *list)
 {
+    int64_t deadline_us = ages_deadline_us(call);
+
     api_list_open(call, list);
     json_open(&call->answer, "groups", '[');
     for (size_t i = 0; i < list->page_count; i++) {
         const struct group_row *row = list->page[i].item;
 
-        if (!put_listed(call, row->group, row->places))
+        if (!put_listed(call, row->group, row->places, deadline_us))
             return false;
     }
     json_close(&call->answer, ']');
@@ -196,7 +202,9 @@ void answer_group(struct http_call *call)
     json_put_text(to, "group", view.name);
     json_put_text(to, "protocol", view.protocol);
     json_put_text(to, "state", view.state);
-    put_lag(call, view.name, &places, view.member_count > 0);
+    put_lag(call, view.name, &places, view.member_count > 0, ages_deadline_us(call));
+    json_put_bool(to, "can_reset", api_may(call, ACL_READ, ACL_GROUP, view.name));
+    json_put_bool(to, "can_delete", api_may(call, ACL_DELETE, ACL_GROUP, view.name));
     json_open(to, "members", '[');
     for (int32_t i = 0; i < view.member_count; i++) {
         json_open(to, NULL, '{');
@@ -216,9 +224,11 @@ void answer_group_offsets(struct http_call *call)
     struct group_places places;
     struct group_view view;
     struct buf *to = &call->answer;
+    int64_t deadline_us;
 
     if (!read_group(call, &view, &places) || !group_view_find_readers(call, &view))
         return;
+    deadline_us = ages_deadline_us(call);
     json_open(to, NULL, '{');
     json_open(to, "partitions", '[');
     for (int32_t i = 0; i < places.count; i++) {
@@ -228,11 +238,11 @@ void answer_group_offsets(struct http_call *call)
         json_open(to, NULL, '{');
         json_put_text(to, "topic", place->topic);
         json_put_number(to, "partition", place->partition);
-        json_put_known(to, "start", place->start);
-        json_put_known(to, "end", place->end);
-        json_put_known(to, "committed", place->committed);
+        json_put_known(to, "start", place->offsets.start);
+        json_put_known(to, "end", place->offsets.end);
+        json_put_known(to, "committed", place->offsets.committed);
         json_put_known(to, "lag", group_place_lag(place));
-        put_age(to, group_place_age_ms(call->admin->api, place));
+        put_age(to, group_place_age_ms(call->admin->api, place, deadline_us));
         json_put_text(to, "member", reader == NULL ? str_null() : reader->id);
         json_put_text(to, "host", reader == NULL ? str_null() : reader->host);
         json_close(to, '}');

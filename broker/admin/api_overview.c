@@ -4,24 +4,23 @@
 #include "broker/admin/api_read.h"
 #include "broker/admin/ask.h"
 #include "broker/admin/disks.h"
+#include "broker/admin/health_checks.h"
 #include "broker/admin/json_out.h"
 #include "broker/admin/lag_series.h"
-#include "broker/admin/replica_facts.h"
 #include "broker/admin/series.h"
 #include "broker/admin/topic_facts.h"
 #include "broker/api/api_env.h"
-#include "broker/log/log_dir.h"
-#include "broker/log/log_manager.h"
+#include "broker/group/group.h"
+#include "broker/group/group_survey.h"
 #include "broker/metadata/metadata.h"
 #include "broker/network.h"
 #include "broker/options.h"
+#include "broker/security/authorizer.h"
 #include "protocol/api.h"
 
 #include "msg/list_groups.h"
 
-#define LAG_OF_GROUP   "lag:" /* a series' name goes on with that of the group */
-#define FREE_SHARE_MIN 10     /* percent, below which it is worth a word */
-#define FAILING_STEPS  6      /* of the series, in which requests have failed without a pause */
+#define LAG_OF_GROUP "lag:" /* a series' name goes on with that of the group */
 
 /* What the caller may see of the topics, in sums. */
 struct topic_sums {
@@ -29,8 +28,6 @@ struct topic_sums {
     int64_t topics;
     int64_t partitions;
     int64_t offline;
-    int64_t leaderless;
-    int64_t under_replicated;
     int64_t bytes;
 };
 
@@ -46,10 +43,6 @@ static bool add_topic(void *arg, const struct metadata_topic *topic)
     sums->partitions += topic->internal ? 0 : topic->partition_count;
     sums->offline += facts.offline;
     sums->bytes += facts.bytes;
-    for (int32_t i = 0; i < topic->partition_count; i++) {
-        sums->leaderless += topic->partitions[i]->leader == METADATA_NO_LEADER;
-        sums->under_replicated += partition_is_under_replicated(topic->partitions[i]);
-    }
     return true;
 }
 
@@ -64,69 +57,37 @@ static void put_finding(struct http_call *call, const char *level, const char *l
     json_close(&call->answer, '}');
 }
 
-static void put_dir_findings(struct http_call *call, const struct log_dir *dir)
+/* The console page that has the details. */
+static const char *finding_link(enum health_check check, bool alone)
 {
-    const char *path = log_dir_path(dir);
-
-    if (log_dir_is_offline(dir))
-        put_finding(call, "bad", "#/disk",
-                    arena_printf(call->arena, "log directory %s has failed: %s", path,
-                                 log_dir_reason(dir) != NULL ? log_dir_reason(dir)
-                                                             : "it could not be opened at start"));
-    else if (log_dir_is_full(dir))
-        put_finding(call, "bad", "#/disk",
-                    arena_printf(call->arena, "the disk of %s is full: no records are taken", path));
+    if (check == CHECK_DIR_FAILED || check == CHECK_DISK_FULL || check == CHECK_DISK_LOW ||
+        check == CHECK_DISK_FILLING)
+        return "#/disk";
+    if (check == CHECK_DAMAGED || check == CHECK_REQUESTS_FAILING)
+        return NULL;
+    return alone ? "#/topics" : "#/cluster";
 }
 
-/* What is offline has no leader, or its directory here has failed. */
-static void put_partition_findings(struct http_call *call, const struct topic_sums *sums)
+static void put_health(struct http_call *call)
 {
+    struct health_report report = health_checks_run(call->admin->api, call->series);
     bool alone = metadata_is_alone(call->admin->api->metadata);
-    int64_t offline = sums->offline > sums->leaderless ? sums->offline : sums->leaderless;
-
-    if (offline > 0)
-        put_finding(
-            call, "bad", alone ? "#/topics" : "#/cluster",
-            arena_printf(call->arena, "%lld partitions cannot be read or written", (long long)offline));
-    if (!alone && sums->under_replicated > 0)
-        put_finding(call, "warn", "#/cluster",
-                    arena_printf(call->arena, "%lld partitions lack a replica in sync",
-                                 (long long)sums->under_replicated));
-}
-
-/* A coordinator that is being read back says so for a moment, which is nobody's concern. */
-static bool is_failing(struct series *series)
-{
-    double values[SERIES_STEPS];
-    int64_t from_ms;
-    unsigned count = series_read(series, SERIES_BROKER_ERRORS, FAILING_STEPS, values, &from_ms);
-    unsigned failing = 0;
-
-    for (unsigned i = 0; i < count; i++)
-        failing += values[i] > 0;
-    return failing == FAILING_STEPS;
-}
-
-/* The worst first. */
-static void put_health(struct http_call *call, const struct topic_sums *sums, const struct disks *disks)
-{
-    const struct log_manager *logs = call->admin->api->logs;
-    size_t before;
+    char text[HEALTH_TEXT_BYTES];
 
     json_open(&call->answer, "health", '[');
-    before = call->answer.length;
-    for (unsigned i = 0; i < log_manager_dir_count(logs); i++)
-        put_dir_findings(call, log_manager_dir(logs, i));
-    put_partition_findings(call, sums);
-    if (disks->free_bytes < disks->total_bytes / 100 * FREE_SHARE_MIN)
-        put_finding(call, "warn", "#/disk",
-                    arena_printf(call->arena, "less than %d %% of the disk is free", FREE_SHARE_MIN));
-    if (is_failing(call->series))
-        put_finding(
-            call, "warn", NULL,
-            "requests have been failing for a minute, and not by the fault of clients: the log says why");
-    if (call->answer.length == before)
-        put_finding(call, "ok", NULL, "all is well");
+    for (enum health_check check = 0; check < CHECK_COUNT; check++) {
+        if (report.counts[check] == 0)
+            continue;
+        health_check_describe(check, report.counts[check], text);
+        put_finding(call, health_check_level(check) == HEALTH_LEVEL_BAD ? "bad" : "warn",
+                    finding_link(check, alone), text);
+    }
+    if (report.is_incomplete)
+        put_finding(call, "warn", "#/disk", "the free space of a log directory cannot be read");
+    if (health_report_level(&report) == HEALTH_LEVEL_OK)
+        put_finding(call, "ok", NULL,
+                    alone ? "all is well"
+                          : "this broker is healthy, and every partition is fully replicated");
     json_close(&call->answer, ']');
 }
 
@@ -162,12 +123,12 @@ static void put_first_steps(struct http_call *call)
 }
 
 /* What concerns the broker as a whole, for those who may see that. */
-static void put_cluster(struct http_call *call, const struct topic_sums *sums)
+static void put_cluster(struct http_call *call)
 {
     struct disks disks = disks_of(call->admin->api->logs);
     struct buf *to = &call->answer;
 
-    put_health(call, sums, &disks);
+    put_health(call);
     json_put_number(to, "connections", network_connections(call->admin->network));
     put_rate(call, "written_bytes_per_s", SERIES_WRITTEN_BYTES);
     put_rate(call, "read_bytes_per_s", SERIES_READ_BYTES);
@@ -219,11 +180,15 @@ void answer_overview(struct http_call *call)
     json_put_known(to, "groups", count_listed_groups(call));
     json_put_known(to, "groups_behind", lags == NULL ? -1 : lag_series_count_behind(lags));
     if (api_may_cluster(call, ACL_DESCRIBE))
-        put_cluster(call, &sums);
+        put_cluster(call);
     else
         put_no_cluster(to);
     json_put_text(to, "user", str_equal_text(user, "ANONYMOUS") ? str_null() : user);
     json_put_bool(to, "can_write", OPTION_NOW(env->options, http_write));
+    json_put_bool(to, "can_create_topics",
+                  api_may_cluster(call, ACL_CREATE) ||
+                      authorize_any(env->authorizer, call->principal, ACL_CREATE, ACL_TOPIC));
+    json_put_bool(to, "can_see_settings", api_may_cluster(call, ACL_DESCRIBE_CONFIGS));
     json_put_bool(to, "shows_records", OPTION_NOW(env->options, http_records));
     if (sums.topics == 0)
         put_first_steps(call);
@@ -232,6 +197,33 @@ void answer_overview(struct http_call *call)
 }
 
 /* ---- charts ---- */
+
+struct group_visibility {
+    const struct http_call *call;
+    bool sees_all;
+};
+
+static void check_group_topics(void *arg, int32_t index, const struct group *group)
+{
+    struct group_visibility *visibility = arg;
+
+    (void)index;
+    visibility->sees_all = true;
+    for (uint32_t i = 0; i < group->offsets.count && visibility->sees_all; i++)
+        visibility->sees_all =
+            api_may(visibility->call, ACL_DESCRIBE, ACL_TOPIC, group->offsets.topics[i].name);
+}
+
+/* A group's series is the sum over all its topics. */
+static bool may_see_lag_series(const struct http_call *call, struct str group)
+{
+    struct group_visibility visibility = {.call = call};
+
+    if (api_may_cluster(call, ACL_DESCRIBE))
+        return true;
+    groups_survey_named(call->admin->api->groups, &group, 1, check_group_topics, &visibility);
+    return visibility.sees_all;
+}
 
 /* Returns how many values there are; -1: the call has ended, for want of such a series or a permission. */
 static int read_named_series(struct http_call *call, struct str name, unsigned steps, double to[SERIES_STEPS])
@@ -246,7 +238,9 @@ static int read_named_series(struct http_call *call, struct str name, unsigned s
 
         if (!api_require(call, ACL_DESCRIBE, ACL_GROUP, group))
             return -1;
-        return lags == NULL ? 0 : (int)lag_series_read(lags, group, steps, to);
+        return lags == NULL || !may_see_lag_series(call, group)
+                   ? 0
+                   : (int)lag_series_read(lags, group, steps, to);
     }
     if (!api_require_cluster(call, ACL_DESCRIBE))
         return -1;

@@ -15,38 +15,60 @@
 /* Sees the record while it is in memory. */
 typedef void (*record_fn)(struct http_call *call, const struct record_view *view);
 
-static bool find_in_batch(struct http_call *call, int32_t partition, int64_t offset,
-                          const struct record_batch_info *batch, const uint8_t *bytes, record_fn fn)
+/* PST_EOF: the batch has no such record. */
+static enum pst_status find_in_batch(struct http_call *call, const struct record_scan *scan, int64_t offset,
+                                     const struct record_batch_info *batch, const uint8_t *bytes,
+                                     record_fn fn)
 {
     struct record_walker *walker;
     struct record record;
-    bool found = false;
+    enum pst_status status = record_walker_open(bytes, batch->size_bytes, INFLATED_MAX, &walker);
 
-    if (record_walker_open(bytes, batch->size_bytes, INFLATED_MAX, &walker) != PST_OK)
-        return false;
-    while (!found && record_walker_next(walker, &record) == PST_OK)
-        found = record.offset == offset;
-    if (found)
-        fn(call, &(struct record_view){.partition = partition,
+    if (status != PST_OK)
+        return status;
+    do
+        status = record_walker_next(walker, &record);
+    while (status == PST_OK && record.offset != offset);
+    if (status == PST_OK)
+        fn(call, &(struct record_view){.partition = scan->partition->index,
                                        .batch = batch,
                                        .record = &record,
+                                       .state = scan->state,
                                        .bytes_max = SHOWN_BYTES,
                                        .hidden = !call->admin->api->options->http_records});
     record_walker_close(walker);
-    return found;
+    return status;
 }
 
-static void refuse_gone(struct http_call *call, struct partition *partition, int64_t offset)
+static void explain_missing_record(struct http_call *call, const struct record_scan *scan, int64_t offset,
+                                   enum pst_status status)
 {
+    struct log_offsets offsets = {0};
+    const char *reason =
+        "there is no record at this offset: it is a transaction marker, or compaction removed it";
     unsigned visit;
-    struct log *log = partition_enter_any(partition, &visit);
-    int64_t start = log == NULL ? 0 : log_offsets(log).start;
+    struct log *log = partition_enter_any(scan->partition, &visit);
 
-    if (log != NULL)
-        partition_leave(partition, visit);
-    http_problem(call, 404, NULL, "offset", "%s",
-                 offset < start ? "the record is deleted: the partition begins later"
-                                : "there is no record for consumers at this offset");
+    if (log != NULL) {
+        offsets = log_offsets(log);
+        partition_leave(scan->partition, visit);
+    }
+    if (status != PST_EOF && status != PST_OUT_OF_RANGE && status != PST_NOT_FOUND) {
+        http_problem(call, 503, NULL, "offset", "the record cannot be read: %s",
+                     status == PST_CORRUPT                       ? "its batch is damaged"
+                     : status == PST_FULL || status == PST_NOMEM ? "its batch is too large"
+                                                                 : "the partition is offline on this broker");
+        return;
+    }
+    if (offset < offsets.start)
+        reason = "the record is deleted: the partition begins later";
+    else if (offset >= offsets.high_watermark)
+        reason = "there is no record at this offset yet";
+    else if (!scan->reads_uncommitted && offset >= offsets.last_stable)
+        reason = "an open transaction holds this record back; isolation=read_uncommitted shows it";
+    else if (!scan->reads_uncommitted && scan->state == BATCH_ABORTED)
+        reason = "the record's transaction was aborted; isolation=read_uncommitted shows it";
+    http_problem(call, 404, NULL, "offset", "%s", reason);
 }
 
 /* Calls fn, or ends the call with a problem. */
@@ -57,22 +79,30 @@ static void with_record(struct http_call *call, record_fn fn)
     struct record_scan scan;
     const uint8_t *bytes;
     int64_t index, offset;
-    bool found;
+    enum pst_status status;
+    bool uncommitted;
 
     if (!api_require(call, ACL_READ, ACL_TOPIC, call->values[0]) ||
         !api_segment_number(call, 1, INT32_MAX, &index) ||
         !api_segment_number(call, 2, INT64_MAX - 1, &offset))
         return;
+    if (!record_scan_read_isolation(&call->query, &uncommitted)) {
+        http_problem(call, 400, NULL, "isolation", ISOLATION_VALUES);
+        return;
+    }
     if (registry_find(call->admin->api->registry, call->values[0], (int32_t)index, &partition) != PST_OK) {
-        http_problem(call, 404, "UNKNOWN_TOPIC_OR_PARTITION", NULL, "there is no such topic or partition");
+        http_problem(call, 404, "UNKNOWN_TOPIC_OR_PARTITION", NULL,
+                     "this broker has no replica of such a partition");
         return;
     }
     record_scan_begin(&scan, partition, offset, offset + 1);
-    found = record_scan_next(&scan, &batch, &bytes) == PST_OK &&
-            find_in_batch(call, (int32_t)index, offset, &batch, bytes, fn);
+    scan.reads_uncommitted = uncommitted;
+    status = record_scan_next(&scan, &batch, &bytes);
+    if (status == PST_OK)
+        status = find_in_batch(call, &scan, offset, &batch, bytes, fn);
+    if (status != PST_OK)
+        explain_missing_record(call, &scan, offset, status);
     record_scan_end(&scan);
-    if (!found)
-        refuse_gone(call, partition, offset);
     partition_unref(partition);
 }
 
@@ -84,7 +114,9 @@ static void put_neighbours(struct http_call *call, const struct record_view *vie
     struct partition *partition;
     struct log *log;
     unsigned visit;
+    bool uncommitted;
 
+    record_scan_read_isolation(&call->query, &uncommitted);
     if (registry_find(call->admin->api->registry, call->values[0], view->partition, &partition) == PST_OK) {
         log = partition_enter_any(partition, &visit);
         if (log != NULL) {
@@ -94,7 +126,9 @@ static void put_neighbours(struct http_call *call, const struct record_view *vie
         partition_unref(partition);
     }
     json_put_known(&call->answer, "previous", offset > offsets.start ? offset - 1 : -1);
-    json_put_known(&call->answer, "next", offset + 1 < offsets.last_stable ? offset + 1 : -1);
+    json_put_known(&call->answer, "next",
+                   offset + 1 < (uncommitted ? offsets.high_watermark : offsets.last_stable) ? offset + 1
+                                                                                             : -1);
 }
 
 static void answer_with_record(struct http_call *call, const struct record_view *view)

@@ -27,8 +27,11 @@ static bool measure_source(struct search *search, struct search_source *source)
         return false;
     log = partition_enter(partition, &visit);
     if (log != NULL) {
-        source->low = log_offsets(log).start;
-        source->high = log_offsets(log).last_stable;
+        struct log_offsets offsets = log_offsets(log);
+
+        source->low = offsets.start;
+        source->high = search->reads_uncommitted ? offsets.high_watermark : offsets.last_stable;
+        search->held_back += offsets.high_watermark - source->high;
         partition_leave(partition, visit);
     }
     partition_unref(partition);
@@ -235,6 +238,10 @@ void answer_records(struct http_call *call)
     const struct metadata_topic *topic;
     int64_t limit, bytes_max;
 
+    if (!record_scan_read_isolation(&call->query, &search.reads_uncommitted)) {
+        http_problem(call, 400, NULL, "isolation", ISOLATION_VALUES);
+        return;
+    }
     if (!api_number(call, "limit", 50, 1, SEARCH_FOUND_MAX, &limit) ||
         !api_number(call, "max_bytes", VALUE_BYTES, 0, VALUE_BYTES_MAX, &bytes_max) ||
         !api_require(call, ACL_READ, ACL_TOPIC, search.topic))

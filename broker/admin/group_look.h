@@ -20,12 +20,14 @@ struct seen_group {
     const char *state;
     uint32_t member_count;
     uint64_t rebalances;
-    struct seen_group_topic *topics; /* without those that it has left */
+    struct seen_group_topic *topics; /* with commits or assigned, without those that it has left */
     uint32_t topic_count;
+    struct partition_set assigned;
 };
 
 struct group_look {
     const struct api_env *api;
+    const struct metadata_image *image;
     struct arena *arena; /* has all of it */
     struct seen_group *first;
     bool failed;

@@ -4,7 +4,9 @@
 #include "broker/admin/api_read.h"
 #include "broker/admin/ask.h"
 #include "broker/api/api_env.h"
+#include "broker/group/assigned.h"
 #include "broker/group/group_survey.h"
+#include "broker/metadata/image.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 
@@ -17,7 +19,7 @@ static bool keep_group(struct http_call *call, const struct offset_fetch_respons
 {
     size_t count = 0;
 
-    *ret = (struct group_places){.error = group->error_code, .lag = -1};
+    *ret = (struct group_places){.error = group->error_code, .total = LAG_TOTAL_INIT};
     for (int32_t i = 0; i < group->topics_count; i++)
         count += (size_t)group->topics[i].partitions_count;
     ret->at = arena_array(call->arena, count, sizeof *ret->at);
@@ -25,9 +27,10 @@ static bool keep_group(struct http_call *call, const struct offset_fetch_respons
         const struct offset_fetch_response_topics *topic = &group->topics[i];
 
         for (int32_t j = 0; j < topic->partitions_count; j++)
-            ret->at[ret->count++] = (struct group_place){.topic = topic->name,
-                                                         .partition = topic->partitions[j].partition_index,
-                                                         .committed = topic->partitions[j].committed_offset};
+            ret->at[ret->count++] =
+                (struct group_place){.topic = topic->name,
+                                     .partition = topic->partitions[j].partition_index,
+                                     .offsets.committed = topic->partitions[j].committed_offset};
     }
     return ret->at != NULL;
 }
@@ -54,7 +57,7 @@ bool group_places_list(struct http_call *call, const struct str *groups, int32_t
     if (!ask_or_fail(call, API_OFFSET_FETCH, 9, &request, &response))
         return false;
     for (int32_t i = 0; i < count; i++) /* answered in the order asked */
-        ret[i] = (struct group_places){.error = KAFKA_UNKNOWN_SERVER_ERROR, .lag = -1};
+        ret[i] = (struct group_places){.error = KAFKA_UNKNOWN_SERVER_ERROR, .total = LAG_TOTAL_INIT};
     for (int32_t i = 0; i < response.groups_count && i < count && kept; i++)
         kept = keep_group(call, &response.groups[i], &ret[i]);
     if (!kept)
@@ -62,10 +65,23 @@ bool group_places_list(struct http_call *call, const struct str *groups, int32_t
     return kept;
 }
 
-static void mark_left_topics(void *arg, int32_t index, const struct group *group)
-{
-    const struct group_places *places = (struct group_places *)arg + index;
+/* What only the coordinator knows of up to GROUPS_AT_A_TIME groups. */
+struct member_survey {
+    const struct metadata_image *image;
+    struct arena *arena;
+    struct group_places *places;
+    struct partition_set assigned[GROUPS_AT_A_TIME];
+    bool failed;
+};
 
+static void survey_group_members(void *arg, int32_t index, const struct group *group)
+{
+    struct member_survey *survey = arg;
+    const struct group_places *places = &survey->places[index];
+
+    if (places->error == KAFKA_NONE &&
+        !group_assigned_partitions(group, survey->image, survey->arena, &survey->assigned[index]))
+        survey->failed = true;
     for (int32_t i = 0; i < places->count; i++) {
         struct group_place *place = &places->at[i];
 
@@ -75,23 +91,60 @@ static void mark_left_topics(void *arg, int32_t index, const struct group *group
     }
 }
 
+/* OffsetFetch has left out the same topics. */
+static void drop_hidden_topics(const struct http_call *call, const struct metadata_image *image,
+                               struct partition_set *set)
+{
+    const struct metadata_topic *topic = NULL;
+    bool is_visible = false;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < set->count; i++) {
+        if (topic == NULL || !uuid_equal(&topic->id, &set->items[i].topic_id)) {
+            topic = metadata_topic_find_by_id(image, &set->items[i].topic_id);
+            is_visible = api_may(call, ACL_DESCRIBE, ACL_TOPIC, metadata_topic_name(topic));
+        }
+        if (is_visible)
+            set->items[kept++] = set->items[i];
+    }
+    set->count = kept;
+}
+
+static bool add_member_partitions(struct http_call *call, const struct metadata_image *image,
+                                  const struct str *groups, int32_t count, struct group_places *places)
+{
+    struct member_survey survey = {.image = image, .arena = call->arena, .places = places};
+
+    groups_survey_named(call->admin->api->groups, groups, count, survey_group_members, &survey);
+    for (int32_t i = 0; i < count && !survey.failed; i++) {
+        drop_hidden_topics(call, image, &survey.assigned[i]);
+        survey.failed = !group_places_add_assigned(&places[i], &survey.assigned[i], image, call->arena);
+    }
+    if (survey.failed)
+        api_no_memory(call);
+    return !survey.failed;
+}
+
 bool group_places_read(struct http_call *call, const struct str *groups, int32_t count,
                        struct group_places *ret)
 {
+    const struct metadata_image *image = api_image(call);
     struct leader_offsets offsets;
 
+    if (image == NULL)
+        return false;
     for (int32_t from = 0; from < count; from += GROUPS_AT_A_TIME) {
         int32_t some = count - from < GROUPS_AT_A_TIME ? count - from : GROUPS_AT_A_TIME;
 
-        if (!group_places_list(call, groups + from, some, ret + from))
+        if (!group_places_list(call, groups + from, some, ret + from) ||
+            !add_member_partitions(call, image, groups + from, some, ret + from))
             return false;
-        groups_survey_named(call->admin->api->groups, groups + from, some, mark_left_topics, ret + from);
     }
     leader_offsets_begin(&offsets, call->admin->api);
     for (int32_t i = 0; i < count; i++)
         group_places_measure(&ret[i], &offsets);
     leader_offsets_end(&offsets);
     for (int32_t i = 0; i < count; i++)
-        group_places_sum(&ret[i]);
+        group_places_sum(call->admin->api, &ret[i]);
     return true;
 }

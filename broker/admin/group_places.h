@@ -9,7 +9,8 @@
  * ended. */
 bool group_places_list(struct http_call *call, const struct str *groups, int32_t count,
                        struct group_places *ret);
-/* The same for any number, measured and summed.  Other brokers are asked once for all. */
+/* The same for any number, with the assigned partitions that have no commit, measured and summed.  Other
+ * brokers are asked once for all. */
 bool group_places_read(struct http_call *call, const struct str *groups, int32_t count,
                        struct group_places *ret);
 

@@ -13,7 +13,7 @@ struct charted_group {
     float lags[SERIES_STEPS]; /* records; a ring by the number of the look */
     uint64_t since;           /* the first look that saw it */
     uint64_t seen;            /* the latest */
-    uint64_t moved;           /* the first that saw what is committed now */
+    uint64_t moved;           /* the latest that saw a new commit, or nothing to read */
     uint64_t committed;       /* all offsets together */
 };
 
@@ -76,22 +76,23 @@ static void look_at_group(struct lag_series *lags, const struct seen_group *seen
 {
     struct charted_group *group = seen->topic_count == 0 ? NULL : chart_group(lags, seen->id);
     uint64_t committed = 0;
-    int64_t lag = 0;
+    int64_t lag = -1;
 
     if (group == NULL)
         return;
     for (uint32_t i = 0; i < seen->topic_count; i++) {
         const struct group_places *places = &seen->topics[i].places;
 
-        lag += places->lag > 0 ? places->lag : 0;
+        if (places->total.records >= 0)
+            lag = (lag < 0 ? 0 : lag) + places->total.records;
         for (int32_t k = 0; k < places->count; k++)
-            committed += (uint64_t)places->at[k].committed;
+            committed += (uint64_t)places->at[k].offsets.committed;
     }
     while (group->seen >= group->since && group->seen + 1 < lags->looks) /* its partition was loading */
         group->lags[++group->seen % SERIES_STEPS] = NAN;
-    group->lags[lags->looks % SERIES_STEPS] = (float)lag;
+    group->lags[lags->looks % SERIES_STEPS] = lag < 0 ? NAN : (float)lag;
     group->seen = lags->looks;
-    if (group->moved == 0 || group->committed != committed)
+    if (group->moved == 0 || group->committed != committed || lag <= 0)
         group->moved = group->seen;
     group->committed = committed;
 }

@@ -21,7 +21,7 @@ void lag_series_look(struct lag_series *lags, const struct api_env *env);
 /* The last `steps` values at most, oldest first; returns how many.  Any thread. */
 unsigned lag_series_read(struct lag_series *lags, struct str group, unsigned steps, double to[SERIES_STEPS]);
 struct group_course {
-    int64_t still_s; /* for so long, as far as we know, it has committed nothing new */
+    int64_t still_s; /* for so long, as far as we know, it has had unread records and no new commit */
     int trend;       /* of its lag within a minute: -1 falls, 1 grows */
 };
 

@@ -2,10 +2,12 @@
 
 #include "broker/admin/admin.h"
 #include "broker/admin/api_read.h"
+#include "broker/admin/health_checks.h"
 #include "broker/admin/http_call.h"
 #include "broker/admin/metric_text.h"
 #include "broker/admin/metrics_dirs.h"
 #include "broker/admin/metrics_groups.h"
+#include "broker/admin/metrics_leaders.h"
 #include "broker/admin/metrics_partitions.h"
 #include "broker/admin/metrics_quorum.h"
 #include "broker/admin/metrics_replicas.h"
@@ -288,6 +290,7 @@ void answer_metrics(struct http_call *call)
     }
     metrics_write_replicas(admin->api, to);
     metrics_write_quorum(admin->api->metadata, to);
+    metrics_write_health(admin->api, call->series, to);
     if (groups != NULL)
         metrics_write_groups(groups, to);
     write_transactions(admin, to);
@@ -312,6 +315,7 @@ void answer_partition_metrics(struct http_call *call)
     groups = group_look_new(call->admin->api);
     if (partitions != NULL)
         metrics_write_partitions(partitions, &call->answer);
+    metrics_write_leaders(call->admin->api, &call->answer);
     if (groups != NULL)
         metrics_write_group_partitions(groups, &call->answer);
     partition_look_free(partitions);

@@ -4,9 +4,6 @@
 #include "broker/api/api_env.h"
 #include "common/clock.h"
 
-/* What is read from a disk in one answer; the next one has the rest. */
-#define AGES_US_MAX 1000000
-
 /* ---- by group ---- */
 
 static void write_states(const struct group_look *look, struct buf *to)
@@ -56,10 +53,19 @@ static void begin_group_topic(struct buf *to, const char *name, const struct see
 static void write_lag_records(const struct seen_group *group, const struct seen_group_topic *topic,
                               struct buf *to)
 {
-    if (topic->places.lag < 0)
+    if (topic->places.total.records < 0)
         return;
     begin_group_topic(to, "penstock_group_lag_records", group, topic);
-    metric_value(to, topic->places.lag);
+    metric_value(to, topic->places.total.records);
+}
+
+static void write_uncommitted(const struct seen_group *group, const struct seen_group_topic *topic,
+                              struct buf *to)
+{
+    if (topic->places.total.known == 0)
+        return;
+    begin_group_topic(to, "penstock_group_uncommitted_records", group, topic);
+    metric_value(to, topic->places.total.uncommitted);
 }
 
 static void write_committed(const struct seen_group *group, const struct seen_group_topic *topic,
@@ -85,10 +91,10 @@ static void write_lag_seconds(const struct group_look *look, struct buf *to)
     int64_t end_us = clock_monotonic_us(clock) + AGES_US_MAX;
 
     metric_family(to, "penstock_group_lag_seconds", "gauge",
-                  "Age of the first unread record in the partition that is furthest behind.");
+                  "Age of the oldest unread record in any partition.");
     for (const struct seen_group *group = look->first; group != NULL; group = group->next) {
-        for (uint32_t i = 0; i < group->topic_count && clock_monotonic_us(clock) < end_us; i++) {
-            int64_t age_ms = group_places_age_ms(look->api, &group->topics[i].places);
+        for (uint32_t i = 0; i < group->topic_count; i++) {
+            int64_t age_ms = group_places_age(look->api, &group->topics[i].places, end_us).oldest_ms;
 
             if (age_ms < 0)
                 continue;
@@ -105,6 +111,9 @@ void metrics_write_groups(const struct group_look *look, struct buf *to)
     metric_family(to, "penstock_group_lag_records", "gauge", "Records that the group has not read yet.");
     write_group_topics(look, to, write_lag_records);
     write_lag_seconds(look, to);
+    metric_family(to, "penstock_group_uncommitted_records", "gauge",
+                  "Records in assigned partitions for which the group has committed no offset.");
+    write_group_topics(look, to, write_uncommitted);
     metric_family(to, "penstock_group_committed_records_total", "counter",
                   "By how much the group's commits went forward.");
     write_group_topics(look, to, write_committed);
@@ -126,7 +135,7 @@ static void write_places(const struct group_look *look, struct buf *to, const ch
                     continue;
                 begin_group_topic(to, name, group, topic);
                 metric_label_number(to, "partition", place->partition);
-                metric_value(to, is_lag ? lag : place->committed);
+                metric_value(to, is_lag ? lag : place->offsets.committed);
             }
         }
     }

@@ -9,14 +9,18 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PLACES_KEPT 8192u /* 192 KB */
+#define PLACES_KEPT 8192u /* 256 KB */
 #define WARMS_MAX   3
 
-/* The time of a place never changes, so what is kept is never wrong; a newcomer takes the place of another.
- */
+struct batch_facts {
+    int64_t timestamp_ms;
+    int64_t after_marker; /* the offset that follows; 0: the batch is no marker */
+};
+
+/* The batch at an offset never changes, so an entry is never stale.  A new entry replaces the old one. */
 static struct kept_time {
     struct hash128 place;
-    int64_t timestamp_ms;
+    struct batch_facts facts;
 } kept[PLACES_KEPT];
 static pthread_mutex_t kept_lock = PTHREAD_MUTEX_INITIALIZER;
 
@@ -31,14 +35,13 @@ static struct hash128 hash_place(const struct partition *partition, int64_t offs
     return siphash128(no_secret, str_of_bytes(place, sizeof place));
 }
 
-/* -1: unknown. */
-static int64_t read_batch_time(struct partition *partition, int64_t offset)
+static bool read_batch_facts(struct partition *partition, int64_t offset, struct batch_facts *ret)
 {
     uint8_t header[RECORD_BATCH_HEADER_BYTES];
     struct record_batch_info info;
     struct partition_read read;
     enum pst_status status;
-    int64_t timestamp_ms = -1;
+    bool known;
     int warms = 0;
 
     for (;;) {
@@ -49,35 +52,46 @@ static int64_t read_batch_time(struct partition *partition, int64_t offset)
         partition_warm(partition, offset, VIEW_HIGH_WATERMARK);
     }
     if (status != PST_OK || read.fetch.slice.length_bytes == 0)
-        return -1;
-    if (pread(read.fetch.slice.fd, header, sizeof header, read.fetch.slice.position_bytes) ==
-            (ssize_t)sizeof header &&
-        record_batch_read_header(header, sizeof header, &info) == PST_OK)
-        timestamp_ms = info.max_timestamp_ms;
+        return false;
+    known = pread(read.fetch.slice.fd, header, sizeof header, read.fetch.slice.position_bytes) ==
+                (ssize_t)sizeof header &&
+            record_batch_read_header(header, sizeof header, &info) == PST_OK;
     segment_unref(read.fetch.slice.segment);
-    return timestamp_ms;
+    if (known)
+        *ret = (struct batch_facts){info.max_timestamp_ms,
+                                    (info.attributes & RECORD_BATCH_CONTROL) != 0 ? info.last_offset + 1 : 0};
+    return known;
 }
 
-int64_t record_age_ms(struct partition *partition, int64_t offset, const struct clock *clock)
+static bool find_batch_facts(struct partition *partition, int64_t offset, struct batch_facts *ret)
 {
     struct hash128 place = hash_place(partition, offset);
     struct kept_time *slot = &kept[place.low % PLACES_KEPT];
-    int64_t timestamp_ms;
-    int64_t age_ms;
     bool known;
 
     pthread_mutex_lock(&kept_lock);
     known = slot->place.low == place.low && slot->place.high == place.high;
-    timestamp_ms = slot->timestamp_ms;
+    *ret = slot->facts;
     pthread_mutex_unlock(&kept_lock);
-    if (!known) {
-        timestamp_ms = read_batch_time(partition, offset);
-        if (timestamp_ms < 0)
-            return -1;
-        pthread_mutex_lock(&kept_lock);
-        *slot = (struct kept_time){place, timestamp_ms};
-        pthread_mutex_unlock(&kept_lock);
+    if (known)
+        return true;
+    if (!read_batch_facts(partition, offset, ret))
+        return false;
+    pthread_mutex_lock(&kept_lock);
+    *slot = (struct kept_time){place, *ret};
+    pthread_mutex_unlock(&kept_lock);
+    return true;
+}
+
+struct next_record record_find_next(struct partition *partition, int64_t offset, int64_t end)
+{
+    struct batch_facts facts;
+
+    for (int i = 0; i <= MARKERS_SKIPPED_MAX && offset < end && find_batch_facts(partition, offset, &facts);
+         i++) {
+        if (facts.after_marker == 0)
+            return (struct next_record){offset, facts.timestamp_ms};
+        offset = facts.after_marker;
     }
-    age_ms = clock_wall_ms(clock) - timestamp_ms;
-    return age_ms < 0 ? 0 : age_ms; /* the producer's clock is ahead */
+    return (struct next_record){offset < end ? offset : end, -1};
 }

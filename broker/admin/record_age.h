@@ -1,13 +1,21 @@
-/* How old the first record is that somebody has not read yet. */
+/* Finds the first record that a group has not read, from the headers of batches.
+ *
+ * A header that was read recently is cached.  Thread: any that may block. */
 #ifndef PENSTOCK_BROKER_ADMIN_RECORD_AGE_H
 #define PENSTOCK_BROKER_ADMIN_RECORD_AGE_H
 
-#include "common/clock.h"
+#include <stdint.h>
+
+#define MARKERS_SKIPPED_MAX 16 /* transaction markers in a row */
 
 struct partition;
 
-/* Age of the batch that has the record at `offset`, which is below the partition's end; -1: unknown.  A place
- * that was asked for lately costs nothing; else the batch's header is read.  Thread: any that may block. */
-int64_t record_age_ms(struct partition *partition, int64_t offset, const struct clock *clock);
+struct next_record {
+    int64_t offset;       /* after the markers; `end` if only markers follow */
+    int64_t timestamp_ms; /* of its batch; -1: not known, or there is no record */
+};
+
+/* Skips the transaction markers at `offset`, up to `end`. */
+struct next_record record_find_next(struct partition *partition, int64_t offset, int64_t end);
 
 #endif

@@ -4,25 +4,27 @@
 
 #include <stdio.h>
 
-#define JSON_BYTES_MAX (16u << 20) /* of a value that is looked into */
+#define JSON_BYTES_MAX     (16u << 20) /* of a value that is read as JSON */
+#define SCRATCH_BYTES_KEPT (1u << 20)
 
 static enum pst_status make_regex(struct str pattern, struct regex **ret, char reason[FILTER_REASON_BYTES])
 {
     char fault[REGEX_ERROR_BYTES];
-    struct buf whole;
-    enum pst_status status;
+    enum pst_status status = str_is_null(pattern) ? PST_OK : regex_new_search(pattern, ret, fault);
 
-    if (str_is_null(pattern))
-        return PST_OK;
-    buf_init(&whole, pattern.length + 32);
-    buf_append_text(&whole, "(?s:.*)(?:"); /* anywhere in the text */
-    buf_append_str(&whole, pattern);
-    buf_append_text(&whole, ")(?s:.*)");
-    status = whole.status == PST_OK ? regex_new(buf_view(&whole), ret, fault) : whole.status;
-    buf_free(&whole);
     if (status == PST_INVALID)
         snprintf(reason, FILTER_REASON_BYTES, "match=regex: %s", fault);
     return status;
+}
+
+/* NULL: fine. */
+static const char *read_filter_path(struct record_filter *filter)
+{
+    if (str_is_null(filter->path))
+        return filter->equals.length > 0 ? "equals needs a path, such as $.customer.id" : NULL;
+    if (str_is_null(filter->equals))
+        return "add equals= with the value to look for";
+    return json_path_parse(filter->path, &filter->steps);
 }
 
 static struct str not_empty(struct str text)
@@ -36,6 +38,7 @@ enum pst_status record_filter_read(const struct http_query *query, struct record
     struct str match = not_empty(http_query_find(query, "match"));
     struct str header = not_empty(http_query_find(query, "header"));
     const char *colon = str_is_null(header) ? NULL : memchr(header.at, ':', header.length);
+    const char *problem;
     enum pst_status status;
 
     *ret = (struct record_filter){.key = not_empty(http_query_find(query, "key")),
@@ -48,9 +51,9 @@ enum pst_status record_filter_read(const struct http_query *query, struct record
         ret->header_name.length = (size_t)(colon - header.at);
         ret->header_value = str_of_bytes(colon + 1, header.length - ret->header_name.length - 1);
     }
-    if (!str_is_null(ret->path) && (ret->path.at[0] != '$' || str_is_null(ret->equals))) {
-        snprintf(reason, FILTER_REASON_BYTES,
-                 "path: a place such as $.customer.id, and equals= with its value");
+    problem = read_filter_path(ret);
+    if (problem != NULL) {
+        snprintf(reason, FILTER_REASON_BYTES, "path: %s", problem);
         return PST_INVALID;
     }
     if (str_is_null(match) || str_equal_text(match, "text"))
@@ -76,128 +79,115 @@ bool record_filter_is_empty(const struct record_filter *filter)
            str_is_null(filter->path);
 }
 
-static bool has(struct str bytes, struct str wanted, struct regex *regex)
+/* The tests below return PST_OK for a match, PST_NOT_FOUND for none, and anything else if they cannot tell.
+ */
+
+static enum pst_status find_in_bytes(struct str bytes, struct str wanted, struct regex *regex)
 {
     if (str_is_null(wanted))
-        return true;
+        return PST_OK;
     if (str_is_null(bytes))
-        return false;
-    return regex != NULL ? regex_match(regex, bytes) == PST_OK
-                         : memmem(bytes.at, bytes.length, wanted.at, wanted.length) != NULL;
+        return PST_NOT_FOUND;
+    if (regex != NULL)
+        return regex_search(regex, bytes);
+    return memmem(bytes.at, bytes.length, wanted.at, wanted.length) != NULL ? PST_OK : PST_NOT_FOUND;
 }
 
-static bool fits_header(const struct record_filter *filter, struct str raw_headers)
+/* Without a schema registry's prefix (0 and an id, or 1 and a GUID) and without a byte order mark. */
+static struct str json_document_of(struct str bytes)
 {
+    size_t skipped = bytes.length > 5 && bytes.at[0] == 0    ? 5
+                     : bytes.length > 17 && bytes.at[0] == 1 ? 17
+                                                             : 0;
+
+    if (bytes.length - skipped >= 3 && memcmp(bytes.at + skipped, "\xef\xbb\xbf", 3) == 0)
+        skipped += 3;
+    return str_of_bytes(bytes.at + skipped, bytes.length - skipped);
+}
+
+/* A copy that the JSON reader may overwrite; NULL: too large, or out of memory. */
+static char *copy_for_reader(struct record_filter *filter, struct str document)
+{
+    buf_reset_to(&filter->scratch, SCRATCH_BYTES_KEPT);
+    buf_append_str(&filter->scratch, document);
+    buf_put_u8(&filter->scratch, 0);
+    return filter->scratch.status == PST_OK ? (char *)filter->scratch.at : NULL;
+}
+
+/* Decodes all strings in place and keeps their quotes.  An invalid string ends the result. */
+static struct str decode_json_strings(char *document, size_t length)
+{
+    struct json_reader reader = json_reader_of(document, length);
+    char *to = document;
+    struct str text;
+
+    while (reader.at < reader.end) {
+        if (*reader.at != '"') {
+            *to++ = *reader.at++;
+        } else if (json_text(&reader, &text)) {
+            *to++ = '"';
+            memmove(to, text.at, text.length);
+            to += text.length;
+            *to++ = '"';
+        }
+    }
+    return str_of_bytes(document, (size_t)(to - document));
+}
+
+static enum pst_status find_in_part(struct record_filter *filter, struct str bytes, struct str wanted,
+                                    struct regex *regex)
+{
+    enum pst_status status = find_in_bytes(bytes, wanted, regex);
+    char *copy;
+
+    if (status != PST_NOT_FOUND || bytes.length == 0 || memchr(bytes.at, '\\', bytes.length) == NULL)
+        return status;
+    bytes = json_document_of(bytes);
+    copy = copy_for_reader(filter, bytes);
+    return copy == NULL ? PST_FULL : find_in_bytes(decode_json_strings(copy, bytes.length), wanted, regex);
+}
+
+static enum pst_status find_in_headers(struct record_filter *filter, struct str raw_headers)
+{
+    enum pst_status status = str_is_null(filter->header_name) ? PST_OK : PST_NOT_FOUND;
     struct record_header header;
 
-    if (str_is_null(filter->header_name))
-        return true;
-    while (record_header_next(&raw_headers, &header)) {
-        if (str_equal(header.key, filter->header_name) && has(header.value, filter->header_value, NULL))
-            return true;
+    while (status == PST_NOT_FOUND && record_header_next(&raw_headers, &header)) {
+        if (str_equal(header.key, filter->header_name))
+            status = find_in_part(filter, header.value, filter->header_value, NULL);
     }
-    return false;
+    return status;
 }
 
-/* Reads past a value of any kind. */
-static bool pass_value(struct json_reader *reader)
+static enum pst_status find_at_path(struct record_filter *filter, struct str value)
 {
-    int depth = 0;
-    bool in_text = false;
-
-    if (reader->at == reader->end || (*reader->at != '{' && *reader->at != '['))
-        return json_skip(reader);
-    do {
-        char c = *reader->at++;
-
-        if (in_text && c == '\\' && reader->at < reader->end)
-            reader->at++;
-        else if (c == '"')
-            in_text = !in_text;
-        else if (!in_text && (c == '{' || c == '['))
-            depth++;
-        else if (!in_text && (c == '}' || c == ']'))
-            depth--;
-    } while (depth > 0 && reader->at < reader->end);
-    reader->after_open = false;
-    return depth == 0;
-}
-
-static void pass_spaces(struct json_reader *reader)
-{
-    while (reader->at < reader->end && strchr(" \t\r\n", *reader->at) != NULL)
-        reader->at++;
-}
-
-/* The member's name at the front of ".a.b". */
-static struct str next_step(struct str *path)
-{
-    const char *dot;
-    struct str step;
-
-    if (path->length == 0 || path->at[0] != '.')
-        return str_null();
-    dot = memchr(path->at + 1, '.', path->length - 1);
-    step = str_of_bytes(path->at + 1, dot == NULL ? path->length - 1 : (size_t)(dot - path->at) - 1);
-    *path = str_of_bytes(step.at + step.length, path->length - 1 - step.length);
-    return step;
-}
-
-static bool enter_member(struct json_reader *reader, struct str wanted)
-{
-    struct str name;
-
-    if (!json_enter(reader, '{'))
-        return false;
-    while (json_more(reader, '}') && json_name(reader, &name)) {
-        pass_spaces(reader);
-        if (str_equal(name, wanted))
-            return true;
-        if (!pass_value(reader))
-            return false;
-    }
-    return false;
-}
-
-/* A text without its quotes, a number as it is written: nothing is rounded. */
-static bool equals_here(struct json_reader *reader, struct str wanted)
-{
-    struct str text;
-    char *from;
-
-    pass_spaces(reader);
-    from = reader->at;
-    if (reader->at < reader->end && *reader->at == '"')
-        return json_text(reader, &text) && str_equal(text, wanted);
-    return json_skip(reader) && str_equal(str_of_bytes(from, (size_t)(reader->at - from)), wanted);
-}
-
-static bool fits_path(struct record_filter *filter, struct str value)
-{
-    struct str path =
-        str_is_null(filter->path) ? filter->path : str_of_bytes(filter->path.at + 1, filter->path.length - 1);
-    struct json_reader reader;
+    char *copy;
 
     if (str_is_null(filter->path))
-        return true;
-    buf_reset_to(&filter->scratch, 1u << 20);
-    buf_append_str(&filter->scratch, str_is_null(value) ? STR_LITERAL("") : value);
-    buf_put_u8(&filter->scratch, 0); /* a reader may write after a text */
-    if (filter->scratch.status != PST_OK)
-        return false;
-    reader = json_reader_of((char *)filter->scratch.at, filter->scratch.length - 1);
-    while (path.length > 0) {
-        struct str step = next_step(&path);
+        return PST_OK;
+    if (value.length == 0)
+        return PST_NOT_FOUND;
+    value = json_document_of(value);
+    copy = copy_for_reader(filter, value);
+    return copy == NULL ? PST_FULL : json_path_equals(&filter->steps, copy, value.length, filter->equals);
+}
 
-        if (step.length == 0 || !enter_member(&reader, step))
-            return false;
-    }
-    return equals_here(&reader, filter->equals);
+/* False: the record does not match, whatever the other tests say. */
+static bool may_match(enum pst_status status, bool *is_certain)
+{
+    *is_certain = *is_certain && status == PST_OK;
+    return status != PST_NOT_FOUND;
 }
 
 bool record_filter_fits(struct record_filter *filter, const struct record *record)
 {
-    return has(record->key, filter->key, filter->key_regex) &&
-           has(record->value, filter->value, filter->value_regex) &&
-           fits_header(filter, record->raw_headers) && fits_path(filter, record->value);
+    bool is_certain = true;
+
+    if (!may_match(find_in_part(filter, record->key, filter->key, filter->key_regex), &is_certain) ||
+        !may_match(find_in_part(filter, record->value, filter->value, filter->value_regex), &is_certain) ||
+        !may_match(find_in_headers(filter, record->raw_headers), &is_certain) ||
+        !may_match(find_at_path(filter, record->value), &is_certain))
+        return false;
+    filter->undecided += !is_certain;
+    return is_certain;
 }

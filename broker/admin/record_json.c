@@ -79,10 +79,12 @@ static void put_bytes(const struct record_view *view, struct buf *to, const char
     json_close(to, '}');
 }
 
-/* Serializers of a schema registry put a zero and the schema's number in front of the value. */
+/* Serializers of a schema registry put a zero and the schema's number in front of the value.  The first
+ * schema has the number 1. */
 static void put_schema(const struct record *record, struct buf *to)
 {
-    if (record->value.length >= SCHEMA_ID_BYTES && record->value.at[0] == 0)
+    if (record->value.length >= SCHEMA_ID_BYTES && record->value.at[0] == 0 &&
+        load_be32(record->value.at + 1) != 0)
         json_put_number(to, "schema_id", load_be32(record->value.at + 1));
 }
 
@@ -122,6 +124,8 @@ void record_json_put(const struct record_view *view, struct buf *to)
     if (view->batch->producer_id != NO_PRODUCER_ID)
         json_put_number(to, "producer_id", view->batch->producer_id);
     json_put_bool(to, "transactional", (view->batch->attributes & RECORD_BATCH_TRANSACTIONAL) != 0);
+    if (view->state != BATCH_COMMITTED)
+        json_put_text(to, "transaction", str_of(view->state == BATCH_ABORTED ? "aborted" : "pending"));
     if (!view->hidden)
         put_schema(record, to);
 }

@@ -2,12 +2,13 @@
 #ifndef PENSTOCK_BROKER_ADMIN_RECORD_JSON_H
 #define PENSTOCK_BROKER_ADMIN_RECORD_JSON_H
 
-#include "protocol/record_batch.h"
+#include "broker/admin/record_scan.h"
 
 struct record_view {
     int32_t partition;
     const struct record_batch_info *batch;
     const struct record *record;
+    enum batch_state state;
     size_t bytes_max; /* of a key, a value or a header */
     bool hidden;      /* penstock.http.records=false: only sizes are told */
 };

@@ -1,5 +1,7 @@
 #include "broker/admin/record_scan.h"
 
+#include "broker/admin/http_path.h"
+#include "broker/log/repair.h"
 #include "common/page_cache.h"
 
 #include <errno.h>
@@ -15,6 +17,14 @@
 #ifndef RWF_DONTCACHE
 #define RWF_DONTCACHE 0x80 /* Linux 6.14 */
 #endif
+
+bool record_scan_read_isolation(const struct http_query *query, bool *ret_uncommitted)
+{
+    struct str level = http_query_find(query, "isolation");
+
+    *ret_uncommitted = str_equal_text(level, "read_uncommitted");
+    return *ret_uncommitted || level.length == 0 || str_equal_text(level, "read_committed");
+}
 
 void record_scan_begin(struct record_scan *scan, struct partition *partition, int64_t offset,
                        int64_t end_offset)
@@ -82,6 +92,21 @@ static void leave_cache(struct scan_trail *trail, const struct log_slice *slice,
     trail->next_cached = page_cache_holds(slice->fd, end, READ_BYTES);
 }
 
+static enum pst_status fetch_for_scan(const struct record_scan *scan, enum partition_view view,
+                                      struct partition_read *read, int *warms)
+{
+    for (;;) {
+        enum pst_status status;
+
+        *read = (struct partition_read){
+            .view = view, .fetch = {.offset = scan->offset, .length_max = READ_BYTES, .first_whole = true}};
+        status = partition_read(scan->partition, read);
+        if (status != PST_AGAIN || (*warms)++ == WARMS_MAX)
+            return status;
+        partition_warm(scan->partition, scan->offset, view);
+    }
+}
+
 static enum pst_status read_more(struct record_scan *scan)
 {
     struct partition_read read;
@@ -95,14 +120,12 @@ static enum pst_status read_more(struct record_scan *scan)
     scan->aborted_count = 0;
     if (scan->offset >= scan->end_offset)
         return PST_EOF;
-    for (;;) {
-        read = (struct partition_read){
-            .view = VIEW_LAST_STABLE,
-            .fetch = {.offset = scan->offset, .length_max = READ_BYTES, .first_whole = true}};
-        status = partition_read(scan->partition, &read);
-        if (status != PST_AGAIN || warms++ == WARMS_MAX)
-            break;
-        partition_warm(scan->partition, scan->offset, VIEW_LAST_STABLE);
+    /* only the stable view names the aborted transactions, so it comes first */
+    status = fetch_for_scan(scan, VIEW_LAST_STABLE, &read, &warms);
+    scan->is_unstable = scan->reads_uncommitted && status == PST_OK && read.fetch.slice.length_bytes == 0;
+    if (scan->is_unstable) {
+        free(read.fetch.aborted);
+        status = fetch_for_scan(scan, VIEW_HIGH_WATERMARK, &read, &warms);
     }
     if (status != PST_OK)
         return status == PST_AGAIN ? PST_IO : status;
@@ -132,16 +155,31 @@ static void end_transaction(struct record_scan *scan, const struct record_batch_
         ended->producer_id = NO_PRODUCER_ID;
 }
 
-static bool is_aborted(const struct record_scan *scan, const struct record_batch_info *info)
+static enum batch_state state_of_batch(const struct record_scan *scan, const struct record_batch_info *info)
 {
     if ((info->attributes & RECORD_BATCH_TRANSACTIONAL) == 0)
-        return false;
+        return BATCH_COMMITTED;
+    if (scan->is_unstable)
+        return BATCH_PENDING;
     for (unsigned i = 0; i < scan->aborted_count; i++) {
         if (scan->aborted[i].producer_id == info->producer_id &&
             scan->aborted[i].first_offset <= info->base_offset)
-            return true;
+            return BATCH_ABORTED;
     }
-    return false;
+    return BATCH_COMMITTED;
+}
+
+/* The log sends whole slices unread, so it may not know yet. */
+static enum pst_status report_scan_damage(const struct record_scan *scan)
+{
+    unsigned visit;
+    struct log *log = partition_enter_any(scan->partition, &visit);
+
+    if (log != NULL) {
+        log_suspect(log, scan->offset, true);
+        partition_leave(scan->partition, visit);
+    }
+    return PST_CORRUPT;
 }
 
 enum pst_status record_scan_next(struct record_scan *scan, struct record_batch_info *ret_info,
@@ -158,7 +196,7 @@ enum pst_status record_scan_next(struct record_scan *scan, struct record_batch_i
         bytes = scan->bytes.at + scan->at;
         status = record_batch_read_header(bytes, scan->bytes.length - scan->at, ret_info);
         if (status != PST_OK || ret_info->size_bytes > scan->bytes.length - scan->at)
-            return PST_CORRUPT;
+            return report_scan_damage(scan);
         scan->at += ret_info->size_bytes;
         if (ret_info->last_offset < scan->offset)
             continue;
@@ -167,7 +205,10 @@ enum pst_status record_scan_next(struct record_scan *scan, struct record_batch_i
         scan->offset = ret_info->last_offset + 1;
         if ((ret_info->attributes & RECORD_BATCH_CONTROL) != 0) {
             end_transaction(scan, ret_info);
-        } else if (!is_aborted(scan, ret_info)) {
+            continue;
+        }
+        scan->state = state_of_batch(scan, ret_info);
+        if (scan->state == BATCH_COMMITTED || scan->reads_uncommitted) {
             *ret_bytes = bytes;
             return PST_OK;
         }

@@ -1,4 +1,4 @@
-/* Reads a partition's batches for people: what consumers with isolation.level=read_committed may see, without
+/* Reads a partition's batches for people: what consumers may see, by default with read_committed, without
  * pushing what producers and consumers need out of the page cache.
  *
  * Thread: one that may block. */
@@ -19,19 +19,34 @@ struct scan_trail {
     bool next_cached;      /* what follows is, for others */
 };
 
+enum batch_state {
+    BATCH_COMMITTED, /* or not transactional */
+    BATCH_ABORTED,
+    BATCH_PENDING, /* transactional, and not below the last stable offset */
+};
+
 struct record_scan {
     struct partition *partition; /* borrowed */
     int64_t offset;              /* of the next record wanted */
     int64_t end_offset;          /* nothing from here on */
     uint64_t read_bytes;         /* so far */
     struct scan_trail trail;
+    bool reads_uncommitted; /* may be set after record_scan_begin */
+    enum batch_state state; /* of the batch that was returned last */
 
     /* private */
     struct buf bytes;
     size_t at;
+    bool is_unstable;                /* `bytes` lie behind an open transaction */
     struct log_aborted_txn *aborted; /* among `bytes` */
     unsigned aborted_count;
 };
+
+struct http_query;
+
+/* The parameter `isolation`.  False: its value is not valid; ISOLATION_VALUES says so. */
+bool record_scan_read_isolation(const struct http_query *query, bool *ret_uncommitted);
+#define ISOLATION_VALUES "expected read_committed or read_uncommitted"
 
 void record_scan_begin(struct record_scan *scan, struct partition *partition, int64_t offset,
                        int64_t end_offset);

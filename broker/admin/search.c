@@ -58,6 +58,7 @@ void search_put_record(const struct search *search, const struct search_source *
     const struct record_view view = {.partition = source->partition,
                                      .batch = batch,
                                      .record = record,
+                                     .state = source->state,
                                      .bytes_max = search->bytes_max,
                                      .hidden = !search->call->admin->api->options->http_records};
 
@@ -146,6 +147,8 @@ static void put_end(const struct search *search)
     json_put_number(to, "read_bytes", (int64_t)search->read_bytes);
     json_put_number(to, "found", search->found);
     json_put_number(to, "partitions_left_out", search->left_out);
+    json_put_number(to, "records_not_searched", search->filter.undecided);
+    json_put_number(to, "held_back", search->held_back);
     buf_append_text(to, "}}\n");
     buf_free(&resume);
 }
@@ -312,8 +315,10 @@ static bool read_piece(struct search *search, struct search_source *source, int6
     skip_deleted(partition, offset);
     record_scan_begin(&scan, partition, *offset, end);
     scan.trail = source->trail;
+    scan.reads_uncommitted = search->reads_uncommitted;
     do {
         status = record_scan_next(&scan, &info, &bytes);
+        source->state = scan.state;
         if (status == PST_OK) {
             goes_on = read_batch(search, source, offset, end, &info, bytes, fn);
             searched_bytes += info.size_bytes;

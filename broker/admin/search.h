@@ -27,6 +27,7 @@ struct search_source {
     int64_t from;     /* of the newest: where this round has begun */
     bool failed;      /* something could not be read */
     struct scan_trail trail;
+    enum batch_state state; /* of the batch that is being read */
 };
 
 struct search {
@@ -43,6 +44,8 @@ struct search {
     int64_t until_ms; /* records later than this are left out */
     uint32_t limit;
     uint32_t found;
+    int64_t held_back; /* offsets behind open transactions when the search began */
+    bool reads_uncommitted;
     bool newest;
     bool follow;
 

@@ -57,14 +57,21 @@ bool log_suspect(struct log *log, int64_t offset, bool is_certain)
     uint64_t none = 0;
     uint64_t value = ((uint64_t)offset + 1) << 1 | is_certain;
 
+    if (is_certain)
+        atomic_store(&log->suspicion, value); /* on a standalone broker it stays: log_has_unchecked_damage */
     if (!log->env.replicated)
         return false;
-    if (is_certain)
-        atomic_store(&log->suspicion, value);
-    else if (!atomic_compare_exchange_strong(&log->suspicion, &none, value))
+    if (!is_certain && !atomic_compare_exchange_strong(&log->suspicion, &none, value))
         return true;
     atomic_fetch_add(&suspicion_count, 1);
     return true;
+}
+
+bool log_has_unchecked_damage(struct log *log)
+{
+    uint64_t value = atomic_load(&log->suspicion);
+
+    return (value & 1) != 0 && (int64_t)(value >> 1) - 1 >= log_offsets(log).start;
 }
 
 unsigned log_suspicion_count(void)

@@ -21,6 +21,8 @@ struct log_suspicion {
 /* Asks for a check.  A log remembers one suspicion, and a certain one wins.  False: the broker runs alone, so
  * no check follows. */
 bool log_suspect(struct log *log, int64_t offset, bool is_certain);
+/* Whether a read has met damage that no check has taken over and that is not deleted yet.  Any thread. */
+bool log_has_unchecked_damage(struct log *log);
 /* Counts the suspicions of all logs: while it stays the same, no log has a new one. */
 unsigned log_suspicion_count(void);
 bool log_take_suspicion(struct log *log, struct log_suspicion *ret);

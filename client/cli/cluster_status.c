@@ -1,5 +1,7 @@
 #include "client/cli/cluster_status.h"
 
+#include "client/cli/json_line.h"
+#include "client/cli/print.h"
 #include "protocol/error_codes.h"
 
 #include <inttypes.h>
@@ -7,7 +9,7 @@
 #include <string.h>
 
 #define MIN_IN_SYNC   "min.insync.replicas"
-#define SILENT_MS     10000 /* a controller that has not fetched for so long */
+#define DISKS_MS      5000  /* for each broker */
 #define QUORUM_MS     10000 /* several elections long */
 #define NAMED_MAX     10u   /* partitions with a problem, of each kind, for people */
 #define CONFIG_TOPICS 1000u /* asked about at once */
@@ -15,13 +17,13 @@
 enum problem { NO_LEADER, UNDER_MINIMUM, UNDER_REPLICATED, REASSIGNED, PROBLEM_COUNT };
 
 static const struct {
-    const char *name; /* for programs */
+    enum health_check check;
     const char *text;
 } problems[PROBLEM_COUNT] = {
-    {"no_leader", "without a leader"},
-    {"under_min_insync", "with fewer replicas in sync than " MIN_IN_SYNC},
-    {"under_replicated", "with replicas that are not in sync"},
-    {"reassigned", "that are being moved"}, /* nothing is wrong with them */
+    {CHECK_NO_LEADER, "without a leader"},
+    {CHECK_UNDER_MIN_ISR, "with fewer replicas in sync than " MIN_IN_SYNC},
+    {CHECK_UNDER_REPLICATED, "with replicas that are not in sync"},
+    {CHECK_PASSED, "that are being moved"}, /* nothing is wrong with them */
 };
 
 /* A broker that is there, or that has replicas and is not. */
@@ -43,9 +45,8 @@ struct status {
     int32_t *minimum; /* min.insync.replicas by topic; 1 where nobody has to know */
     uint64_t partitions;
     uint64_t counts[PROBLEM_COUNT];
-    bool has_no_quorum; /* no active controller has responded */
-    unsigned silent_controllers;
-    unsigned missing_brokers;
+    struct health_report report;
+    bool are_disks_known;
 };
 
 /* ---- counting ---- */
@@ -107,7 +108,7 @@ static bool count_brokers(struct status *status)
     if (status->broker_count > 0)
         qsort(status->brokers, status->broker_count, sizeof *status->brokers, compare_broker_lines);
     for (size_t i = 0; i < status->broker_count; i++)
-        status->missing_brokers += status->brokers[i].info == NULL;
+        status->report.counts[CHECK_BROKER_DOWN] += status->brokers[i].info == NULL;
     return true;
 }
 
@@ -188,19 +189,57 @@ static const struct pst_reassignment *find_reassignment(const struct status *sta
                    compare_moved);
 }
 
-/* The worst that is wrong with a partition; PROBLEM_COUNT: nothing.  Replicas that are being added are not
- * missed yet. */
+/* The worst that is wrong with a partition; PROBLEM_COUNT: nothing. */
 static enum problem problem_of(const struct status *status, size_t topic,
                                const struct pst_partition_info *partition)
 {
     const struct pst_reassignment *moved =
         find_reassignment(status, status->topics->topics[topic].name, partition->partition);
+    const struct isr_facts facts = {.has_leader = partition->leader >= 0,
+                                    .replicas = (int64_t)partition->replica_count,
+                                    .adding = moved == NULL ? 0 : (int64_t)moved->adding_count,
+                                    .in_sync = (int64_t)partition->in_sync_count,
+                                    .min_in_sync = status->minimum[topic]};
+    enum health_check check = health_of_partition(&facts);
+    enum problem problem = NO_LEADER;
 
-    if (partition->leader < 0)
-        return NO_LEADER;
-    if (partition->in_sync_count + (moved == NULL ? 0 : moved->adding_count) >= partition->replica_count)
-        return moved == NULL ? PROBLEM_COUNT : REASSIGNED;
-    return (int64_t)partition->in_sync_count < status->minimum[topic] ? UNDER_MINIMUM : UNDER_REPLICATED;
+    while (problem < REASSIGNED && problems[problem].check != check)
+        problem++;
+    return problem == REASSIGNED && moved == NULL ? PROBLEM_COUNT : problem;
+}
+
+bool cluster_check_disks(struct cli *cli, const struct pst_cluster *cluster, struct health_report *report,
+                         disk_problem_fn fn, void *arg)
+{
+    bool is_complete = true;
+
+    for (size_t i = 0; i < cluster->broker_count; i++) {
+        const struct pst_log_dirs *dirs;
+        struct pst_error error;
+
+        if (pst_describe_log_dirs(cli->client, cluster->brokers[i].id, DISKS_MS, &dirs, &error) != 0) {
+            is_complete = false;
+            continue;
+        }
+        is_complete = is_complete && dirs->count > 0; /* older brokers refuse with an empty list */
+        for (size_t k = 0; k < dirs->count; k++) {
+            const struct pst_log_dir *dir = &dirs->dirs[k];
+            const struct disk_facts facts = {.has_failed = dir->code != 0,
+                                             .is_full =
+                                                 disk_is_within_reserve(dir->total_bytes, dir->usable_bytes),
+                                             .total_bytes = dir->total_bytes,
+                                             .free_bytes = dir->usable_bytes};
+            enum health_check check = health_of_disk(&facts);
+
+            is_complete = is_complete && (facts.has_failed || facts.total_bytes >= 0);
+            health_report_add(report, check);
+            if (check != CHECK_PASSED)
+                fn(arg, dir, check);
+        }
+        pst_result_free(dirs);
+    }
+    report->is_incomplete = report->is_incomplete || !is_complete;
+    return is_complete;
 }
 
 /* ---- telling ---- */
@@ -211,29 +250,40 @@ static void print_ids(const int32_t *ids, size_t count)
         printf("%s%" PRId32, i > 0 ? "," : "", ids[i]);
 }
 
+static void put_node_ids(struct buf *json, const char *name, const int32_t *ids, size_t count)
+{
+    json_open(json, name, '[');
+    for (size_t i = 0; i < count; i++)
+        json_put_number(json, NULL, ids[i]);
+    json_close(json, ']');
+}
+
 static void tell_partition(struct status *status, const struct pst_topic_info *topic,
                            const struct pst_partition_info *partition, enum problem problem)
 {
     const struct pst_reassignment *moved = find_reassignment(status, topic->name, partition->partition);
 
     if (status->cli->json) {
-        printf("{\"topic\":");
-        cli_json_text(stdout, topic->name, strlen(topic->name));
-        printf(",\"partition\":%" PRId32 ",\"problem\":\"%s\",\"leader\":%" PRId32 ",\"replicas\":[",
-               partition->partition, problems[problem].name, partition->leader);
-        print_ids(partition->replicas, partition->replica_count);
-        printf("],\"in_sync\":[");
-        print_ids(partition->in_sync, partition->in_sync_count);
-        printf("],\"adding\":[");
-        print_ids(moved == NULL ? NULL : moved->adding, moved == NULL ? 0 : moved->adding_count);
-        printf("],\"removing\":[");
-        print_ids(moved == NULL ? NULL : moved->removing, moved == NULL ? 0 : moved->removing_count);
-        printf("]}\n");
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, "topic", str_of(topic->name));
+        json_put_number(json, "partition", partition->partition);
+        json_put_text(
+            json, "problem",
+            str_of(problem == REASSIGNED ? "reassigned" : health_check_name(problems[problem].check)));
+        json_put_number(json, "leader", partition->leader);
+        put_node_ids(json, "replicas", partition->replicas, partition->replica_count);
+        put_node_ids(json, "in_sync", partition->in_sync, partition->in_sync_count);
+        put_node_ids(json, "adding", moved == NULL ? NULL : moved->adding,
+                     moved == NULL ? 0 : moved->adding_count);
+        put_node_ids(json, "removing", moved == NULL ? NULL : moved->removing,
+                     moved == NULL ? 0 : moved->removing_count);
+        json_line_end(stdout);
         return;
     }
     if (status->counts[problem] > NAMED_MAX)
         return;
-    printf("  %s %" PRId32 "  replicas ", topic->name, partition->partition);
+    cli_printf(stdout, "  %s %" PRId32 "  replicas ", topic->name, partition->partition);
     print_ids(partition->replicas, partition->replica_count);
     printf("  in sync ");
     print_ids(partition->in_sync, partition->in_sync_count);
@@ -258,11 +308,28 @@ static void tell_problem(struct status *status, enum problem problem)
                 printf("partitions %s:\n", problems[problem].text);
             said = true;
             status->counts[problem]++;
+            health_report_add(&status->report, problems[problem].check);
             tell_partition(status, topic, &topic->partitions[k], problem);
         }
     }
     if (status->counts[problem] > NAMED_MAX && !status->cli->json)
         printf("  and %" PRIu64 " more\n", status->counts[problem] - NAMED_MAX);
+}
+
+static void print_broker_json(const struct broker_line *line)
+{
+    struct buf *json = json_line_begin();
+    char address[320];
+
+    if (line->info != NULL)
+        snprintf(address, sizeof address, "%s:%" PRId32, line->info->host, line->info->port);
+    json_put_number(json, "broker", line->id);
+    json_put_bool(json, "online", line->info != NULL);
+    json_put_text(json, "rack", str_of(line->info == NULL ? NULL : line->info->rack));
+    json_put_number(json, "leads", (int64_t)line->leads);
+    json_put_number(json, "replicas", (int64_t)line->replicas);
+    json_put_text(json, "address", str_of(line->info == NULL ? NULL : address));
+    json_line_end(stdout);
 }
 
 static void tell_brokers(const struct status *status)
@@ -271,24 +338,15 @@ static void tell_brokers(const struct status *status)
         const struct broker_line *line = &status->brokers[i];
 
         if (status->cli->json) {
-            printf("{\"broker\":%" PRId32 ",\"online\":%s,\"rack\":", line->id,
-                   line->info != NULL ? "true" : "false");
-            if (line->info == NULL || line->info->rack == NULL)
-                printf("null");
-            else
-                cli_json_text(stdout, line->info->rack, strlen(line->info->rack));
-            printf(",\"leads\":%" PRIu64 ",\"replicas\":%" PRIu64 ",\"address\":", line->leads,
-                   line->replicas);
-            if (line->info == NULL)
-                printf("null}\n");
-            else
-                printf("\"%s:%" PRId32 "\"}\n", line->info->host, line->info->port);
+            print_broker_json(line);
         } else if (line->info == NULL) {
             printf("broker %" PRId32 "  MISSING  has %" PRIu64 " replicas\n", line->id, line->replicas);
         } else {
-            printf("broker %" PRId32 "  %s:%" PRId32 "%s%s  leads %" PRIu64 " of its %" PRIu64 " replicas\n",
-                   line->id, line->info->host, line->info->port, line->info->rack != NULL ? "  rack " : "",
-                   line->info->rack != NULL ? line->info->rack : "", line->leads, line->replicas);
+            cli_printf(
+                stdout,
+                "broker %" PRId32 "  %s:%" PRId32 "%s%s  leads %" PRIu64 " of its %" PRIu64 " replicas\n",
+                line->id, line->info->host, line->info->port, line->info->rack != NULL ? "  rack " : "",
+                line->info->rack != NULL ? line->info->rack : "", line->leads, line->replicas);
         }
     }
 }
@@ -308,7 +366,7 @@ static void tell_controllers(struct status *status)
     const struct pst_quorum *quorum = status->quorum;
     int64_t now_ms = quorum == NULL ? -1 : quorum_now_ms(quorum);
 
-    if (status->has_no_quorum)
+    if (status->report.counts[CHECK_NO_CONTROLLER] > 0)
         puts(status->cli->json
                  ? "{\"quorum\":\"unavailable\"}"
                  : "controllers  NONE ACTIVE  no broker can fail over; start a majority of them");
@@ -316,37 +374,89 @@ static void tell_controllers(struct status *status)
         const struct pst_quorum_node *node = &quorum->voters[i];
         bool active = node->id == quorum->leader;
         int64_t behind = quorum->high_watermark - node->end_offset;
-        bool silent = now_ms >= 0 && now_ms - node->fetched_ms > SILENT_MS;
+        bool silent = now_ms >= 0 && now_ms - node->fetched_ms > HEALTH_SILENCE_MS;
 
-        status->silent_controllers += silent;
-        if (status->cli->json)
-            printf("{\"controller\":%" PRId32 ",\"active\":%s,\"online\":%s,\"behind\":%" PRId64 "}\n",
-                   node->id, active ? "true" : "false", silent ? "false" : "true", behind > 0 ? behind : 0);
-        else
+        status->report.counts[CHECK_CONTROLLER_DOWN] += silent;
+        if (status->cli->json) {
+            struct buf *json = json_line_begin();
+
+            json_put_number(json, "controller", node->id);
+            json_put_bool(json, "active", active);
+            json_put_bool(json, "online", !silent);
+            json_put_number(json, "behind", behind > 0 ? behind : 0);
+            json_line_end(stdout);
+        } else {
             printf("controller %" PRId32 "  %s\n", node->id,
                    active   ? "active"
                    : silent ? "MISSING"
                             : "ready");
+        }
     }
+}
+
+static void print_disk_problem(void *arg, const struct pst_log_dir *dir, enum health_check check)
+{
+    const struct cli *cli = arg;
+
+    if (cli->json) {
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, "log_dir", str_of(dir->path));
+        json_put_number(json, "node", dir->broker);
+        json_put_text(json, "state", str_of(health_check_name(check)));
+        json_put_known(json, "free_bytes", dir->usable_bytes);
+        json_put_known(json, "total_bytes", dir->total_bytes);
+        json_line_end(stdout);
+    } else if (check == CHECK_DIR_FAILED) {
+        cli_printf(stdout, "log directory %s of broker %" PRId32 "  FAILED\n", dir->path, dir->broker);
+    } else {
+        cli_printf(stdout, "log directory %s of broker %" PRId32 "  %s  %" PRId64 " of %" PRId64 " MB free\n",
+                   dir->path, dir->broker, check == CHECK_DISK_FULL ? "FULL" : "NEARLY FULL",
+                   dir->usable_bytes / 1000000, dir->total_bytes / 1000000);
+    }
+}
+
+static void print_health_verdict(const struct status *status)
+{
+    static const char *const verdicts[] = {[HEALTH_LEVEL_OK] = "all is well",
+                                           [HEALTH_LEVEL_UNKNOWN] =
+                                               "no problem found, but not everything was checked",
+                                           [HEALTH_LEVEL_AT_RISK] = "working, with a warning",
+                                           [HEALTH_LEVEL_DEGRADED] = "not all is well",
+                                           [HEALTH_LEVEL_BAD] = "not all is well"};
+    const struct health_report *report = &status->report;
+    char text[HEALTH_TEXT_BYTES];
+
+    for (enum health_check check = 0; check < CHECK_COUNT; check++) {
+        if (report->counts[check] == 0)
+            continue;
+        health_check_describe(check, report->counts[check], text);
+        printf("%s: %s\n", health_check_level(check) == HEALTH_LEVEL_BAD ? "problem" : "warning", text);
+    }
+    if (!status->are_disks_known)
+        puts("not checked: the disks of a broker that did not respond, or refused (DESCRIBE on the cluster)");
+    if (status->quorum == NULL && report->counts[CHECK_NO_CONTROLLER] == 0)
+        puts("not checked: the controllers");
+    printf("%s: %zu topics, %" PRIu64 " partitions\n", verdicts[health_report_level(report)],
+           status->topics->count, status->partitions);
 }
 
 static int tell_status(struct status *status)
 {
-    uint64_t wrong = status->missing_brokers;
+    struct cli *cli = status->cli;
 
-    if (!status->cli->json)
-        printf("cluster %s\n", status->cluster->cluster_id != NULL ? status->cluster->cluster_id : "-");
+    if (!cli->json)
+        cli_printf(stdout, "cluster %s\n",
+                   status->cluster->cluster_id != NULL ? status->cluster->cluster_id : "-");
     tell_controllers(status);
     tell_brokers(status);
-    for (enum problem problem = NO_LEADER; problem < PROBLEM_COUNT; problem++) {
+    status->are_disks_known =
+        cluster_check_disks(cli, status->cluster, &status->report, print_disk_problem, cli);
+    for (enum problem problem = NO_LEADER; problem < PROBLEM_COUNT; problem++)
         tell_problem(status, problem);
-        wrong += problem == REASSIGNED ? 0 : status->counts[problem];
-    }
-    wrong += status->silent_controllers + status->has_no_quorum;
-    if (!status->cli->json)
-        printf("%s: %zu topics, %" PRIu64 " partitions\n", wrong == 0 ? "all is well" : "not all is well",
-               status->topics->count, status->partitions);
-    return wrong == 0 ? CLI_OK : CLI_FAILED;
+    if (!cli->json)
+        print_health_verdict(status);
+    return health_report_level(&status->report) < HEALTH_LEVEL_DEGRADED ? CLI_OK : CLI_FAILED;
 }
 
 /* The rest can be said without them.  A refusal is a response, so it does not mean that the quorum is lost.
@@ -358,8 +468,10 @@ static void ask_controllers(struct status *status)
 
     if (pst_describe_quorum(cli->client, QUORUM_MS, &status->quorum, &error) != 0) {
         cli_complain_error(cli, "controllers", &error);
-        status->has_no_quorum =
-            error.code != KAFKA_CLUSTER_AUTHORIZATION_FAILED && error.code != PST_ERR_UNSUPPORTED;
+        if (error.code == KAFKA_CLUSTER_AUTHORIZATION_FAILED || error.code == PST_ERR_UNSUPPORTED)
+            status->report.is_incomplete = true;
+        else
+            health_report_add(&status->report, CHECK_NO_CONTROLLER);
     } else if (pst_list_reassignments(cli->client, CLI_TIMEOUT_MS, &status->reassignments, &error) != 0) {
         cli_complain_error(cli, "reassignments", &error);
     }

@@ -3,8 +3,16 @@
 #define PENSTOCK_CLIENT_CLI_CLUSTER_STATUS_H
 
 #include "client/cli/cli.h"
+#include "protocol/health_report.h"
 
-/* Returns the exit code: CLI_OK, or CLI_FAILED where something is wrong or could not be found out. */
+/* Returns the exit code: CLI_FAILED where the cluster is degraded or cannot be reached, else CLI_OK. */
 int cluster_status(struct cli *cli);
+
+typedef void (*disk_problem_fn)(void *arg, const struct pst_log_dir *dir, enum health_check check);
+
+/* Adds the log directories of all brokers to the report, and calls fn for each that has a problem.  False: a
+ * broker did not respond or refused, so the report is incomplete.  Prints nothing. */
+bool cluster_check_disks(struct cli *cli, const struct pst_cluster *cluster, struct health_report *report,
+                         disk_problem_fn fn, void *arg);
 
 #endif

@@ -1,5 +1,7 @@
 /* penstock groups: list, describe, members, reset-offsets, delete-offsets, delete. */
 #include "client/cli/groups.h"
+#include "client/cli/json_line.h"
+#include "client/cli/print.h"
 #include "client/cli/when.h"
 
 #include <inttypes.h>
@@ -23,13 +25,14 @@ static const char examples[] =
     "  penstock groups reset-offsets billing -t orders --to-earliest\n"
     "  penstock groups reset-offsets billing --all-topics --by-duration PT1H --execute\n";
 
-static bool take_reset(struct groups *groups, enum reset_kind kind)
+static bool take_reset(struct groups *groups, enum offset_reset kind)
 {
-    if (groups->reset != RESET_NONE) {
+    if (groups->has_reset) {
         cli_complain(&groups->cli,
                      "only one of --to-..., --by-duration, --shift-by and --from-file can be given");
         return false;
     }
+    groups->has_reset = true;
     groups->reset = kind;
     return true;
 }
@@ -97,7 +100,7 @@ static bool take_from_file(void *arg, const char *value)
     struct groups *groups = arg;
 
     groups->reset_file = value;
-    return take_reset(groups, RESET_FILE);
+    return take_reset(groups, RESET_OFFSET);
 }
 
 static bool take_dry_run(void *arg, const char *value)
@@ -179,8 +182,7 @@ struct group_row *group_rows_get(struct group_rows *rows, const char *topic, int
     }
     memmove(&rows->rows[low + 1], &rows->rows[low], (rows->count - low) * sizeof *rows->rows);
     rows->count++;
-    rows->rows[low] =
-        (struct group_row){.topic = topic, .partition = partition, .committed = -1, .start = -1, .end = -1};
+    rows->rows[low] = (struct group_row){.topic = topic, .partition = partition, .offsets = {-1, -1, -1}};
     return &rows->rows[low];
 }
 
@@ -205,7 +207,7 @@ bool group_rows_add_committed(struct group_rows *rows, const struct groups *grou
             offset->offset < 0 ? NULL : group_rows_get(rows, offset->topic, offset->partition);
 
         if (row != NULL)
-            row->committed = offset->offset;
+            row->offsets.committed = offset->offset;
         else if (offset->offset >= 0)
             return complain_memory(groups);
     }
@@ -231,8 +233,12 @@ bool group_rows_measure(struct group_rows *rows, const struct groups *groups)
     if (!asked)
         cli_complain_error(&groups->cli, "offsets", &error);
     for (size_t i = 0; asked && i < rows->count; i++) {
-        rows->rows[i].start = queries[i].outcome.code == 0 ? queries[i].offset : -1;
-        rows->rows[i].end = queries[rows->count + i].outcome.code == 0 ? queries[rows->count + i].offset : -1;
+        const struct pst_offset_query *start = &queries[i], *end = &queries[rows->count + i];
+        struct group_row *row = &rows->rows[i];
+
+        row->offsets.start = start->outcome.code == 0 ? start->offset : -1;
+        row->offsets.end = end->outcome.code == 0 ? end->offset : -1;
+        row->range_error = start->outcome.code != 0 ? start->outcome.code : end->outcome.code;
     }
     free(queries);
     return asked;
@@ -258,13 +264,15 @@ static int groups_list(void *arg)
         const struct pst_group_listing *group = &found->groups[i];
 
         if (groups->cli.json) {
-            fputs("{\"group\":", stdout);
-            cli_json_text(stdout, group->group_id, strlen(group->group_id));
-            printf(",\"state\":\"%s\",\"type\":\"%s\",\"protocol\":", group->state, group->type);
-            cli_json_text(stdout, group->protocol_type, strlen(group->protocol_type));
-            fputs("}\n", stdout);
+            struct buf *json = json_line_begin();
+
+            json_put_text(json, "group", str_of(group->group_id));
+            json_put_text(json, "state", str_of(group->state));
+            json_put_text(json, "type", str_of(group->type));
+            json_put_text(json, "protocol", str_of(group->protocol_type));
+            json_line_end(stdout);
         } else {
-            printf("%-32s %s\n", group->group_id, group->state);
+            cli_printf(stdout, "%-32s %s\n", group->group_id, group->state);
         }
     }
     pst_result_free(found);
@@ -273,49 +281,63 @@ static int groups_list(void *arg)
 
 /* ---- describe ---- */
 
-static void print_number(int64_t number, bool json)
+static void print_number(int64_t number)
 {
     if (number >= 0)
-        printf(json ? "%" PRId64 : " %12" PRId64, number);
+        printf(" %12" PRId64, number);
     else
-        fputs(json ? "null" : "            -", stdout);
+        printf(" %12s", "-");
 }
 
-static void print_group_row(const struct groups *groups, const struct pst_group_info *group,
-                            const struct group_row *row)
+static void print_group_row(const struct group_row *row)
 {
-    int64_t lag = row->end >= 0 && row->committed >= 0 ? row->end - row->committed : -1;
+    const struct pst_group_member *member = row->member;
 
-    if (!groups->cli.json) {
-        printf("%-32s %9d", row->topic, row->partition);
-        print_number(row->committed, false);
-        print_number(row->end, false);
-        print_number(lag, false);
-        if (row->member != NULL)
-            printf("  %s  %s  %s\n", row->member->member_id, row->member->host, row->member->client_id);
-        else
-            puts("  -");
-        return;
+    cli_printf(stdout, "%-32s %9d", row->topic, row->partition);
+    print_number(row->offsets.committed);
+    print_number(row->offsets.end);
+    print_number(consumer_lag(row->offsets));
+    if (member != NULL)
+        cli_printf(stdout, "  %s  %s  %s\n", member->member_id, member->host, member->client_id);
+    else
+        puts("  -");
+}
+
+static void print_group_row_json(const struct pst_group_info *group, const struct group_row *row)
+{
+    struct buf *json = json_line_begin();
+
+    json_put_text(json, "group", str_of(group->group_id));
+    json_put_text(json, "state", str_of(group->state));
+    json_put_text(json, "topic", str_of(row->topic));
+    json_put_number(json, "partition", row->partition);
+    json_put_known(json, "committed", row->offsets.committed);
+    json_put_known(json, "end", row->offsets.end);
+    json_put_known(json, "lag", consumer_lag(row->offsets));
+    json_put_text(json, "member", str_of(row->member == NULL ? NULL : row->member->member_id));
+    if (row->member != NULL) {
+        json_put_text(json, "client", str_of(row->member->client_id));
+        json_put_text(json, "host", str_of(row->member->host));
     }
-    fputs("{\"group\":", stdout);
-    cli_json_text(stdout, group->group_id, strlen(group->group_id));
-    printf(",\"state\":\"%s\",\"topic\":", group->state);
-    cli_json_text(stdout, row->topic, strlen(row->topic));
-    printf(",\"partition\":%d,\"committed\":", row->partition);
-    print_number(row->committed, true);
-    fputs(",\"end\":", stdout);
-    print_number(row->end, true);
-    fputs(",\"lag\":", stdout);
-    print_number(lag, true);
-    fputs(",\"member\":", stdout);
-    if (row->member == NULL) {
-        fputs("null}\n", stdout);
-        return;
-    }
-    cli_json_text(stdout, row->member->member_id, strlen(row->member->member_id));
-    fputs(",\"client\":", stdout);
-    cli_json_text(stdout, row->member->client_id, strlen(row->member->client_id));
-    printf(",\"host\":\"%s\"}\n", row->member->host);
+    json_line_end(stdout);
+}
+
+static void print_total_lag(const struct group_rows *rows)
+{
+    struct lag_total total = LAG_TOTAL_INIT;
+
+    for (size_t i = 0; i < rows->count; i++)
+        lag_total_add(&total, rows->rows[i].offsets);
+    if (total.records < 0)
+        printf("total lag unknown");
+    else
+        printf("total lag %s%" PRId64, total.unknown > 0 || total.uncommitted > 0 ? "at least " : "",
+               total.records);
+    if (total.uncommitted > 0)
+        printf("; records in partitions without a commit: %" PRId64, total.uncommitted);
+    if (total.unknown > 0)
+        printf("; partitions that cannot be read: %" PRId32, total.unknown);
+    printf("\n");
 }
 
 static bool add_members(struct group_rows *rows, const struct pst_group_info *group)
@@ -343,18 +365,44 @@ static bool print_group(struct groups *groups, const struct pst_group_info *grou
         known = complain_memory(groups);
     known = known && group_rows_measure(&rows, groups);
     if (known && !groups->cli.json) {
-        printf("%s  %s  %s  %zu member%s  coordinator %d\n", group->group_id, group->state,
-               group->assignor[0] != '\0' ? group->assignor : "-", group->member_count,
-               group->member_count == 1 ? "" : "s", group->coordinator);
+        cli_printf(stdout, "%s  %s  %s  %zu member%s  coordinator %d\n", group->group_id, group->state,
+                   group->assignor[0] != '\0' ? group->assignor : "-", group->member_count,
+                   group->member_count == 1 ? "" : "s", group->coordinator);
         if (rows.count > 0)
             printf("%-32s %9s %12s %12s %12s  %s\n", "TOPIC", "PARTITION", "COMMITTED", "LOG-END", "LAG",
                    "MEMBER  HOST  CLIENT");
     }
-    for (size_t i = 0; known && i < rows.count; i++)
-        print_group_row(groups, group, &rows.rows[i]);
+    for (size_t i = 0; known && i < rows.count; i++) {
+        if (groups->cli.json)
+            print_group_row_json(group, &rows.rows[i]);
+        else
+            print_group_row(&rows.rows[i]);
+    }
+    if (known && !groups->cli.json && rows.count > 0)
+        print_total_lag(&rows);
     free(rows.rows);
     pst_result_free(offsets);
     return known;
+}
+
+static void print_member_json(const struct pst_group_info *group, const struct pst_group_member *member)
+{
+    struct buf *json = json_line_begin();
+
+    json_put_text(json, "group", str_of(group->group_id));
+    json_put_text(json, "member", str_of(member->member_id));
+    json_put_text(json, "instance", str_of(member->instance_id));
+    json_put_text(json, "client", str_of(member->client_id));
+    json_put_text(json, "host", str_of(member->host));
+    json_open(json, "partitions", '[');
+    for (size_t i = 0; i < member->partition_count; i++) {
+        json_open(json, NULL, '{');
+        json_put_text(json, "topic", str_of(member->partitions[i].topic));
+        json_put_number(json, "partition", member->partitions[i].partition);
+        json_close(json, '}');
+    }
+    json_close(json, ']');
+    json_line_end(stdout);
 }
 
 static bool print_members(struct groups *groups, const struct pst_group_info *group)
@@ -363,30 +411,16 @@ static bool print_members(struct groups *groups, const struct pst_group_info *gr
         const struct pst_group_member *member = &group->members[m];
 
         if (groups->cli.json) {
-            fputs("{\"group\":", stdout);
-            cli_json_text(stdout, group->group_id, strlen(group->group_id));
-            fputs(",\"member\":", stdout);
-            cli_json_text(stdout, member->member_id, strlen(member->member_id));
-            fputs(",\"instance\":", stdout);
-            if (member->instance_id == NULL)
-                fputs("null", stdout);
-            else
-                cli_json_text(stdout, member->instance_id, strlen(member->instance_id));
-            fputs(",\"client\":", stdout);
-            cli_json_text(stdout, member->client_id, strlen(member->client_id));
-            printf(",\"host\":\"%s\",\"partitions\":[", member->host);
-        } else {
-            printf("%s  %s  %s%s%s ", member->member_id, member->client_id, member->host,
+            print_member_json(group, member);
+            continue;
+        }
+        cli_printf(stdout, "%s  %s  %s%s%s ", member->member_id, member->client_id, member->host,
                    member->instance_id == NULL ? "" : "  instance ",
                    member->instance_id == NULL ? "" : member->instance_id);
-        }
-        for (size_t i = 0; i < member->partition_count; i++) {
-            const struct pst_partition_name *name = &member->partitions[i];
-
-            printf(groups->cli.json ? "%s{\"topic\":\"%s\",\"partition\":%d}" : "%s%s:%d",
-                   i == 0 ? groups->cli.json ? "" : " " : ",", name->topic, name->partition);
-        }
-        puts(groups->cli.json ? "]}" : "");
+        for (size_t i = 0; i < member->partition_count; i++)
+            cli_printf(stdout, "%s%s:%d", i == 0 ? " " : ",", member->partitions[i].topic,
+                       member->partitions[i].partition);
+        printf("\n");
     }
     return true;
 }
@@ -503,7 +537,7 @@ static const struct cli_syntax syntax = {
 
 int cli_groups(int argc, char **argv)
 {
-    struct groups groups = {.reset = RESET_NONE};
+    struct groups groups = {0};
     int code = cli_read(&groups.cli, &syntax, argc, argv, &groups);
 
     if (code == CLI_OK)

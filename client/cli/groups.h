@@ -3,28 +3,19 @@
 #define PENSTOCK_CLIENT_CLI_GROUPS_H
 
 #include "client/cli/cli.h"
+#include "protocol/offset_reset.h"
 
 #define GROUP_TOPICS_MAX 256
-
-enum reset_kind {
-    RESET_NONE,
-    RESET_EARLIEST,
-    RESET_LATEST,
-    RESET_CURRENT,
-    RESET_OFFSET,
-    RESET_TIME,
-    RESET_SHIFT,
-    RESET_FILE
-};
 
 struct groups {
     struct cli cli;
     const char *topics[GROUP_TOPICS_MAX]; /* TOPIC or TOPIC:0,1,2 */
     size_t topic_count;
     bool all_topics;
-    enum reset_kind reset;
-    int64_t reset_value; /* offset, shift, or milliseconds since 1970 */
-    const char *reset_file;
+    bool has_reset;
+    enum offset_reset reset;
+    int64_t reset_value;    /* offset, shift, or milliseconds since 1970 */
+    const char *reset_file; /* with RESET_OFFSET: the offsets come from there */
     bool execute;
     bool export_csv;
 };
@@ -33,8 +24,9 @@ struct groups {
 struct group_row {
     const char *topic;
     int32_t partition;
-    int64_t committed;                     /* -1: none */
-    int64_t start, end;                    /* of the log; -1: not known */
+    struct consumer_offsets offsets;
+    pst_err_t range_error;                 /* why start or end is not known */
+    int64_t target;                        /* of a reset */
     const struct pst_group_member *member; /* NULL: no member reads it */
 };
 

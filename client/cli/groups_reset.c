@@ -1,8 +1,11 @@
 /* penstock groups reset-offsets and delete-offsets. */
 #include "client/cli/groups.h"
+#include "client/cli/json_line.h"
 #include "client/cli/lines.h"
+#include "client/cli/print.h"
 #include "common/arena.h"
 #include "common/str.h"
+#include "protocol/error_codes.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -87,73 +90,60 @@ static bool choose_rows(struct plan_of_rows *plan, const struct groups *groups, 
         for (size_t k = 0; k < plan->rows.count; k++)
             if (plan->rows.rows[k].partition == committed.rows[i].partition &&
                 strcmp(plan->rows.rows[k].topic, committed.rows[i].topic) == 0)
-                plan->rows.rows[k].committed = committed.rows[i].committed;
+                plan->rows.rows[k].offsets.committed = committed.rows[i].offsets.committed;
     free(committed.rows);
     return true;
 }
 
 /* ---- where to ---- */
 
-static int64_t within(const struct group_row *row, int64_t offset)
-{
-    return offset < row->start ? row->start : offset > row->end ? row->end : offset;
-}
-
-/* False: complained.  Sets `committed` of every row to the new offset. */
-static bool find_reset_offsets(struct plan_of_rows *plan, const struct groups *groups)
+/* Sets each row's target to the first offset at or after the time, or to -1.  False: complained. */
+static bool find_offsets_at_time(struct plan_of_rows *plan, const struct groups *groups)
 {
     struct pst_offset_query *queries = calloc(plan->rows.count + 1, sizeof *queries);
     struct pst_error error = {PST_ERR_NO_MEMORY, "out of memory"};
+    int64_t time_ms =
+        groups->reset_value < 0 ? 0 : groups->reset_value; /* negative times have other meanings */
     bool found;
 
     for (size_t i = 0; queries != NULL && i < plan->rows.count; i++)
         queries[i] = (struct pst_offset_query){.topic = plan->rows.rows[i].topic,
                                                .partition = plan->rows.rows[i].partition,
-                                               .timestamp_ms = groups->reset_value};
+                                               .timestamp_ms = time_ms};
     found = queries != NULL &&
             pst_list_offsets(groups->cli.client, queries, plan->rows.count, CLI_TIMEOUT_MS, &error) == 0;
     if (!found)
         cli_complain_error(&groups->cli, "offsets", &error);
-    for (size_t i = 0; found && i < plan->rows.count; i++)
-        plan->rows.rows[i].committed = queries[i].offset >= 0 ? queries[i].offset : plan->rows.rows[i].end;
+    for (size_t i = 0; found && i < plan->rows.count; i++) {
+        plan->rows.rows[i].target = queries[i].offset;
+        if (plan->rows.rows[i].range_error == 0)
+            plan->rows.rows[i].range_error = queries[i].outcome.code;
+    }
     free(queries);
     return found;
 }
 
+/* Sets each row's target to the new offset.  False: complained. */
 static bool move_rows(struct plan_of_rows *plan, const struct groups *groups)
 {
-    if (groups->reset == RESET_TIME)
-        return find_reset_offsets(plan, groups);
+    bool has_own_values = groups->reset == RESET_TIME || groups->reset_file != NULL;
+
+    if (groups->reset == RESET_TIME && !find_offsets_at_time(plan, groups))
+        return false;
     for (size_t i = 0; i < plan->rows.count; i++) {
         struct group_row *row = &plan->rows.rows[i];
+        const char *refusal = "there is no such partition";
 
-        switch (groups->reset) {
-        case RESET_EARLIEST:
-            row->committed = row->start;
-            break;
-        case RESET_LATEST:
-            row->committed = row->end;
-            break;
-        case RESET_OFFSET:
-            row->committed = within(row, groups->reset_value);
-            break;
-        case RESET_SHIFT:
-            if (row->committed < 0) {
-                cli_complain(&groups->cli, "%s %d: nothing is committed that could be shifted", row->topic,
-                             row->partition);
-                return false;
-            }
-            row->committed = within(row, row->committed + groups->reset_value);
-            break;
-        case RESET_CURRENT: /* where nothing is committed: the end, where it would begin */
-            row->committed = row->committed < 0 ? row->end : row->committed;
-            break;
-        case RESET_FILE:
-            row->committed = within(row, row->committed);
-            break;
-        case RESET_NONE:
-        case RESET_TIME:
-            break;
+        if (row->range_error == 0) {
+            refusal = offset_reset_target(groups->reset, has_own_values ? row->target : groups->reset_value,
+                                          row->offsets, &row->target);
+        } else if (row->range_error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
+            cli_complain_code(&groups->cli, row->range_error, NULL, "%s %d", row->topic, row->partition);
+            return false;
+        }
+        if (refusal != NULL) {
+            cli_complain(&groups->cli, "%s %d: %s", row->topic, row->partition, refusal);
+            return false;
         }
     }
     return true;
@@ -161,26 +151,42 @@ static bool move_rows(struct plan_of_rows *plan, const struct groups *groups)
 
 /* ---- --from-file ---- */
 
-/* "TOPIC,PARTITION,OFFSET", whose topic ends in a NUL afterwards.  NULL: it is no such line, or out of
- * memory. */
-static struct group_row *add_line(struct group_rows *rows, char *line, size_t length)
+/* Without the blanks around it and without quotes: Kafka's tool quotes long names, spreadsheets any field.
+ * A topic's name has no quote or separator in it. */
+static struct str trim_csv_field(struct str field)
 {
-    char *partition = memchr(line, ',', length);
-    char *offset =
-        partition == NULL ? NULL : memchr(partition + 1, ',', length - (size_t)(partition + 1 - line));
-    int64_t partition_number, new_offset;
-    struct group_row *row = NULL;
+    while (field.length > 0 && (field.at[0] == ' ' || field.at[0] == '\t'))
+        field = str_of_bytes(field.at + 1, field.length - 1);
+    while (field.length > 0 && (field.at[field.length - 1] == ' ' || field.at[field.length - 1] == '\t'))
+        field.length--;
+    if (field.length >= 2 && field.at[0] == '"' && field.at[field.length - 1] == '"')
+        field = str_of_bytes(field.at + 1, field.length - 2);
+    return field;
+}
 
-    if (offset != NULL &&
-        str_parse_i64(str_of_bytes(partition + 1, (size_t)(offset - partition - 1)), &partition_number) &&
-        str_parse_i64(str_of_bytes(offset + 1, length - (size_t)(offset + 1 - line)), &new_offset) &&
-        partition_number >= 0 && partition_number <= INT32_MAX && new_offset >= 0) {
-        *partition = '\0';
-        row = group_rows_get(rows, line, (int32_t)partition_number);
-    }
+/* "TOPIC,PARTITION,OFFSET", or the same with semicolons.  False: it is no such line, or out of memory. */
+static bool add_line(struct plan_of_rows *plan, struct str line)
+{
+    char separator = memchr(line.at, ',', line.length) != NULL ? ',' : ';';
+    struct str topic, partition, offset, more;
+    int64_t partition_number, target;
+    struct group_row *row;
+    char *name;
+
+    if (!str_next_part(&line, separator, &topic) || !str_next_part(&line, separator, &partition) ||
+        !str_next_part(&line, separator, &offset) || str_next_part(&line, separator, &more) ||
+        !str_parse_i64(trim_csv_field(partition), &partition_number) ||
+        !str_parse_i64(trim_csv_field(offset), &target) || partition_number < 0 ||
+        partition_number > INT32_MAX || target < 0)
+        return false;
+    topic = trim_csv_field(topic);
+    if (topic.length == 0 || memchr(topic.at, '\0', topic.length) != NULL)
+        return false;
+    name = arena_str_dup(plan->lines, topic);
+    row = name == NULL ? NULL : group_rows_get(&plan->rows, name, (int32_t)partition_number);
     if (row != NULL)
-        row->committed = new_offset;
-    return row;
+        row->target = target;
+    return row != NULL;
 }
 
 static bool read_rows(struct plan_of_rows *plan, const struct groups *groups)
@@ -198,11 +204,9 @@ static bool read_rows(struct plan_of_rows *plan, const struct groups *groups)
         cli_complain(&groups->cli, "%s: %s", groups->reset_file, strerror(errno));
     while (lines.file != NULL && plan->lines != NULL &&
            (result = lines_next(&lines, &line, &length)) == LINES_MORE) {
-        char *copy = length == 0 ? NULL : arena_alloc(plan->lines, length);
+        struct str text = str_of_bytes(line, length);
 
-        if (copy != NULL && add_line(&plan->rows, memcpy(copy, line, length), length) != NULL)
-            continue;
-        if (length == 0)
+        if (trim_csv_field(text).length == 0 || add_line(plan, text))
             continue;
         cli_complain(&groups->cli, "%s, line %llu: expected TOPIC,PARTITION,OFFSET", groups->reset_file,
                      (unsigned long long)lines.number);
@@ -221,6 +225,16 @@ static bool read_rows(struct plan_of_rows *plan, const struct groups *groups)
 
 /* ---- reset ---- */
 
+static struct buf *begin_row_json(const char *group, const struct group_row *row)
+{
+    struct buf *json = json_line_begin();
+
+    json_put_text(json, "group", str_of(group));
+    json_put_text(json, "topic", str_of(row->topic));
+    json_put_number(json, "partition", row->partition);
+    return json;
+}
+
 static void print_plan(const struct plan_of_rows *plan, const struct groups *groups, const char *group)
 {
     if (!groups->cli.json && !groups->export_csv)
@@ -229,15 +243,12 @@ static void print_plan(const struct plan_of_rows *plan, const struct groups *gro
         const struct group_row *row = &plan->rows.rows[i];
 
         if (groups->export_csv) {
-            printf("%s,%d,%" PRId64 "\n", row->topic, row->partition, row->committed);
+            cli_printf(stdout, "%s,%d,%" PRId64 "\n", row->topic, row->partition, row->target);
         } else if (groups->cli.json) {
-            fputs("{\"group\":", stdout);
-            cli_json_text(stdout, group, strlen(group));
-            fputs(",\"topic\":", stdout);
-            cli_json_text(stdout, row->topic, strlen(row->topic));
-            printf(",\"partition\":%d,\"offset\":%" PRId64 "}\n", row->partition, row->committed);
+            json_put_number(begin_row_json(group, row), "offset", row->target);
+            json_line_end(stdout);
         } else {
-            printf("%-32s %9d %12" PRId64 "\n", row->topic, row->partition, row->committed);
+            cli_printf(stdout, "%-32s %9d %12" PRId64 "\n", row->topic, row->partition, row->target);
         }
     }
 }
@@ -252,7 +263,7 @@ static bool commit_plan(const struct plan_of_rows *plan, const struct groups *gr
     for (size_t i = 0; commits != NULL && i < plan->rows.count; i++)
         commits[i] = (struct pst_commit){.topic = plan->rows.rows[i].topic,
                                          .partition = plan->rows.rows[i].partition,
-                                         .offset = plan->rows.rows[i].committed,
+                                         .offset = plan->rows.rows[i].target,
                                          .leader_epoch = -1};
     done = commits != NULL && pst_alter_group_offsets(groups->cli.client, group, commits, plan->rows.count,
                                                       CLI_TIMEOUT_MS, &error) == 0;
@@ -295,20 +306,13 @@ int groups_reset(void *arg)
     struct plan_of_rows plan = {0};
     bool done;
 
-    if (groups->reset == RESET_NONE)
+    if (!groups->has_reset)
         return cli_usage(&groups->cli, "where to? --to-earliest, --to-latest, --to-datetime, ...");
-    if (groups->reset != RESET_FILE && groups->topic_count == 0 && !groups->all_topics)
+    if (groups->reset_file == NULL && groups->topic_count == 0 && !groups->all_topics)
         return cli_usage(&groups->cli, "which partitions? -t TOPIC or --all-topics");
     done = cli_connect(&groups->cli) && is_idle(groups, group) &&
-           (groups->reset == RESET_FILE ? read_rows(&plan, groups) : choose_rows(&plan, groups, group)) &&
+           (groups->reset_file != NULL ? read_rows(&plan, groups) : choose_rows(&plan, groups, group)) &&
            group_rows_measure(&plan.rows, groups);
-    for (size_t i = 0; done && i < plan.rows.count; i++) {
-        if (plan.rows.rows[i].end >= 0)
-            continue;
-        cli_complain(&groups->cli, "%s %d: there is no such partition", plan.rows.rows[i].topic,
-                     plan.rows.rows[i].partition);
-        done = false;
-    }
     done = done && move_rows(&plan, groups) && (!groups->execute || commit_plan(&plan, groups, group));
     if (done && !groups->cli.quiet)
         print_plan(&plan, groups, group);
@@ -350,11 +354,8 @@ int groups_delete_offsets(void *arg)
         done = false;
     }
     for (size_t i = 0; done && groups->cli.json && !groups->cli.quiet && i < plan.rows.count; i++) {
-        fputs("{\"group\":", stdout);
-        cli_json_text(stdout, group, strlen(group));
-        fputs(",\"topic\":", stdout);
-        cli_json_text(stdout, plan.rows.rows[i].topic, strlen(plan.rows.rows[i].topic));
-        printf(",\"partition\":%d,\"outcome\":\"deleted\"}\n", plan.rows.rows[i].partition);
+        json_put_text(begin_row_json(group, &plan.rows.rows[i]), "outcome", STR_LITERAL("deleted"));
+        json_line_end(stdout);
     }
     if (done && !groups->cli.json && !groups->cli.quiet)
         printf("deleted the offsets of %zu partitions\n", plan.rows.count);

@@ -22,6 +22,13 @@ groups:
         annotations:
           summary: "{{ $labels.dir }} on {{ $labels.instance }} has failed"
           action: Its partitions are offline. Repair or replace the disk, then restart the daemon.
+      - alert: PenstockDamagedRecords
+        expr: penstock_health_problems{check="damaged"} > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value }} partitions on {{ $labels.instance }} have records that cannot be read"
+          action: log.damaged in the broker's log names the file. Restore it from a backup, or move the consumers past the damage.
       - alert: PenstockDiskFullSoon
         expr: >-
           predict_linear(penstock_log_dir_free_bytes[6h], 86400) < 0
@@ -110,16 +117,27 @@ groups:
         annotations:
           summary: "{{ $labels.group }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}, and falls further back"
           action: Its consumers are too slow or too few.
+      # No commit in the topic while records wait or arrive, or one partition whose oldest unread record stays the same.
       - alert: PenstockGroupStalled
         expr: >-
-          penstock_group_lag_records > 0
-          and rate(penstock_group_committed_records_total[15m]) == 0
+          (
+            (penstock_group_lag_records > 0 or delta(penstock_group_uncommitted_records[15m]) > 0)
+            and rate(penstock_group_committed_records_total[15m]) == 0
+            or penstock_group_lag_seconds > 900 and deriv(penstock_group_lag_seconds[15m]) > 0.99
+          )
           and on (instance, group) penstock_group_members > 0
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.group }} has members but reads nothing of {{ $labels.topic }}"
+          summary: "{{ $labels.group }} has members but makes no progress in a partition of {{ $labels.topic }}"
           action: A record may make its consumers fail again and again; their logs say which.
+      - alert: PenstockGroupNoCommits
+        expr: penstock_group_uncommitted_records > 0
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.group }} has committed nothing in assigned partitions of {{ $labels.topic }} that hold {{ $value }} records"
+          action: Its consumers may fail on their first record. Silence this if they start at the end, or store their offsets elsewhere.
       - alert: PenstockGroupStopped
         expr: >-
           penstock_group_lag_records > 0

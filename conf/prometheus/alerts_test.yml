@@ -41,7 +41,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, instance: a, group: stuck, topic: t}
             exp_annotations:
-              summary: stuck has members but reads nothing of t
+              summary: stuck has members but makes no progress in a partition of t
               action: A record may make its consumers fail again and again; their logs say which.
       - alertname: PenstockGroupStopped
         eval_time: 30m
@@ -57,6 +57,40 @@ tests:
             exp_annotations:
               summary: slow is 21m 40s behind in t, and falls further back
               action: Its consumers are too slow or too few.
+
+  - interval: 1m
+    input_series:
+      - series: 'penstock_group_uncommitted_records{instance="a", group="failing", topic="t"}'
+        values: 100+1x40
+      - series: 'penstock_group_committed_records_total{instance="a", group="failing", topic="t"}'
+        values: 0+0x40
+      - series: 'penstock_group_members{instance="a", group="failing"}'
+        values: 1+0x40
+      - series: 'penstock_group_lag_seconds{instance="a", group="partly", topic="t"}'
+        values: 0+60x40
+      - series: 'penstock_group_committed_records_total{instance="a", group="partly", topic="t"}'
+        values: 0+500x40
+      - series: 'penstock_group_members{instance="a", group="partly"}'
+        values: 1+0x40
+      - series: 'penstock_brokers{instance="a", state="online"}'
+        values: 3+0x40
+    promql_expr_test:
+      - expr: kafka_brokers
+        eval_time: 30m
+        exp_samples:
+          - {labels: 'kafka_brokers{instance="a"}', value: 3}
+    alert_rule_test:
+      - alertname: PenstockGroupStalled
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: page, instance: a, group: failing, topic: t}
+            exp_annotations:
+              summary: failing has members but makes no progress in a partition of t
+              action: A record may make its consumers fail again and again; their logs say which.
+          - exp_labels: {severity: page, instance: a, group: partly, topic: t}
+            exp_annotations:
+              summary: partly has members but makes no progress in a partition of t
+              action: A record may make its consumers fail again and again; their logs say which.
 
   - interval: 1m
     input_series:

@@ -1,9 +1,10 @@
 """A full disk: producers are told, readers are served, and everything goes on when there is room again.
 
 On a small tmpfs, and on ext4 and XFS where loop devices may be used.  Needs root."""
-import subprocess, sys
+import shutil, subprocess, sys
 from faults import *
 from file_systems import Disk, Unavailable, enter_mount_namespace
+from http_api import HttpBroker
 from mapping import HTTP, active_segment, produce_until_mapped
 
 STORAGE_ERROR = 56
@@ -98,6 +99,27 @@ def producers_are_told_and_readers_served(landing, name="tmpfs"):
     broker.stop()
 
 
+def status_and_overview_report_a_full_disk():
+    disk = Disk("status", 20)
+    broker = HttpBroker("status-data")
+    broker.dir = disk.path + "/data"
+    broker.start()
+    status = lambda: subprocess.run([os.path.join(BUILD, "penstock"), "cluster", "status", "-b", "127.0.0.1:%d" % broker.port],
+                                    capture_output=True, text=True, timeout=60)
+    assert "\nall is well" in status().stdout
+    with open(disk.path + "/most", "wb") as file:
+        file.write(bytes(shutil.disk_usage(disk.path).free - 1000000))
+    done = status()
+    assert done.returncode == 0 and "NEARLY FULL" in done.stdout and "all is well" not in done.stdout, done
+    assert [finding["level"] for finding in broker.get("/overview")["health"]] == ["warn"]
+    disk.fill()
+    done = status()
+    assert done.returncode == 1 and "1 log directory is full" in done.stdout, done
+    wait_for(lambda: "1 log directory is full" in broker.get("/overview")["health"][0]["text"], "the overview")
+    os.remove(disk.path + "/most")
+    broker.stop()
+
+
 def written_batches():
     producers_are_told_and_readers_served("false")
 
@@ -144,4 +166,5 @@ def a_start_without_room_says_so():
     refused_without_room(broker)
 
 
-run(written_batches, mapped_batches, mapped_batches_on_a_device, a_store_into_a_shared_block_needs_space, a_start_without_room_says_so)
+run(status_and_overview_report_a_full_disk, written_batches, mapped_batches, mapped_batches_on_a_device,
+    a_store_into_a_shared_block_needs_space, a_start_without_room_says_so)

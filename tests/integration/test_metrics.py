@@ -275,8 +275,8 @@ def the_server_counts_its_own_requests():
 def the_catalogue_has_them_all():
     broker = HttpBroker("catalogue").start()
     families = {name for path in ("/metrics", "/metrics/partitions") for name in re.findall("^# TYPE ([a-z_]+)", read_metrics(broker, path), re.M)}
-    with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../conf/prometheus/README.md"), encoding="utf-8") as file:
-        rows = re.findall(r"^\| (`[^|]*)\|[^|]*\|[^|]*\|$", file.read(), re.M)
+    with open("broker/docs/monitoring.md", encoding="utf-8") as file:
+        rows = re.findall(r"^\| (`[^|]*)\|[^|]*\|[^|]*\|$", file.read().split("\n## Metrics\n")[1].split("\n## ")[0], re.M)
     listed = {name if name.startswith("process_") else "penstock_" + name for row in rows for name in re.findall("`([a-z_]+)`", row)}
     assert listed == families, listed ^ families
     broker.stop()

@@ -1,0 +1,48 @@
+#include "protocol/consumer_lag.h"
+
+int64_t consumer_first_unread(struct consumer_offsets offsets)
+{
+    return offsets.committed > offsets.start ? offsets.committed : offsets.start;
+}
+
+int64_t consumer_lag(struct consumer_offsets offsets)
+{
+    int64_t first = consumer_first_unread(offsets);
+
+    if (offsets.committed < 0 || offsets.start < 0 || offsets.end < 0)
+        return -1;
+    return offsets.end > first ? offsets.end - first : 0;
+}
+
+void lag_total_add(struct lag_total *total, struct consumer_offsets offsets)
+{
+    if (offsets.start < 0 || offsets.end < 0) {
+        total->unknown++;
+        return;
+    }
+    total->known++;
+    if (offsets.committed >= 0)
+        total->records = (total->records < 0 ? 0 : total->records) + consumer_lag(offsets);
+    else if (offsets.end > offsets.start)
+        total->uncommitted += offsets.end - offsets.start;
+}
+
+const char *lag_verdict(const struct lag_evidence *evidence)
+{
+    const struct lag_total *total = &evidence->total;
+    bool is_recent = evidence->oldest_ms >= 0 && evidence->oldest_ms < LAG_HEALTHY_MS;
+
+    if (total->records > 0 && !evidence->has_members)
+        return "stopped";
+    if (total->records > 0 && evidence->waiting_s >= LAG_STALLED_S)
+        return "stalled";
+    if (total->uncommitted > 0)
+        return "no commits";
+    if (total->records > 0 && !is_recent)
+        return "behind";
+    if (total->unknown > 0)
+        return "unknown";
+    if (total->known > 0)
+        return "keeping up";
+    return evidence->has_members ? "unknown" : "empty";
+}

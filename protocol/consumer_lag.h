@@ -1,0 +1,46 @@
+/* Consumer lag: the one definition behind the command line, the JSON API and the metrics.
+ *
+ * Pure functions; any thread. */
+#ifndef PENSTOCK_PROTOCOL_CONSUMER_LAG_H
+#define PENSTOCK_PROTOCOL_CONSUMER_LAG_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define LAG_STALLED_S  60    /* with unread records and without a commit */
+#define LAG_HEALTHY_MS 30000 /* several commit intervals of the usual clients */
+
+/* A group's committed offset in one partition, and the partition's range.  Each is -1 when not known. */
+struct consumer_offsets {
+    int64_t committed;
+    int64_t start; /* log start offset */
+    int64_t end;   /* high watermark */
+};
+
+/* The offset at which the group resumes: deleted records are skipped. */
+int64_t consumer_first_unread(struct consumer_offsets offsets);
+/* Offsets from there to the end; -1: nothing is committed, or the range is not known. */
+int64_t consumer_lag(struct consumer_offsets offsets);
+
+/* The sum over several partitions.  Start with LAG_TOTAL_INIT. */
+struct lag_total {
+    int64_t records;     /* lag of the partitions with a commit; -1: none of them is known */
+    int64_t uncommitted; /* records in assigned partitions without a commit; the group may have read them */
+    int32_t known;       /* partitions whose range is known */
+    int32_t unknown;     /* the other partitions */
+};
+#define LAG_TOTAL_INIT ((struct lag_total){.records = -1})
+
+void lag_total_add(struct lag_total *total, struct consumer_offsets offsets);
+
+struct lag_evidence {
+    struct lag_total total;
+    bool has_members;
+    int64_t oldest_ms; /* age of the oldest unread record of all partitions; -1: not known for some */
+    int64_t waiting_s; /* for how long the group has had unread records and has not committed */
+};
+
+/* "keeping up", "behind", "stalled", "stopped", "no commits", "empty" or "unknown"; static. */
+const char *lag_verdict(const struct lag_evidence *evidence);
+
+#endif

@@ -1,0 +1,78 @@
+"""A search finds the records that are there, and says what it could not search."""
+from urllib.parse import urlencode
+
+from http_api import *
+from transactions import Producer
+
+VALUES = ['{"level":"ERROR","city":"Zürich"}'.encode(),
+          rb'{"name":"M\u00fcller","url":"https:\/\/example.org\/a"}',
+          b'\0\0\0\0\x07{"items":[{"sku":"A"},{"sku":"B"}],"total":10.50}',
+          b'\xef\xbb\xbf{"items":[{"sku":"B"}]}',
+          b"\0\0\0\0\x09\x08WARN\xff\xfe\x80",
+          struct.pack(">q", 42)]
+
+
+def search(topic, **query):
+    """The records and the last line."""
+    lines = broker.get("/topics/%s/records?%s" % (topic, urlencode({"from": "oldest", **query})))
+    return [line["record"] for line in lines if "record" in line], lines[-1]["end"]
+
+
+def offsets(topic="t", **query):
+    return [record["offset"] for record in search(topic, **query)[0]]
+
+
+def patterns_match_in_any_bytes():
+    for pattern, expected in (("ERROR|WARN", [0, 4]), ("Z.rich", [0]), ("(?i)zÜrich", [0]), (r"\xff\xfe", [4]), ("^WARN", []),
+                              (r"\bM.ller\b", [1]), (r"\Q10.5", [2])):
+        assert offsets(match="regex", value=pattern) == expected, pattern
+    assert broker.ask("GET", "/topics/t/records?match=regex&value=a)(b")[0] == 400
+
+
+def text_is_found_behind_json_escapes():
+    for text in ("Müller", '"url":"https://example.org/a"', r"M\u00fcller"):
+        assert offsets(value=text) == [1], text
+
+
+def paths_reach_into_arrays_and_behind_prefixes():
+    for path, value, expected in (("$.items[0].sku", "B", [3]), ("$.items[*].sku", "B", [2, 3]), ("$..sku", "A", [2]),
+                                  ("$['total']", "10.5", [2])):
+        assert offsets(path=path, equals=value) == expected, path
+    for query in ({"path": "$.items[?(@.sku)]", "equals": "A"}, {"equals": "A"}):
+        assert broker.ask("GET", "/topics/t/records?" + urlencode(query))[0] == 400, query
+
+
+def records_that_cannot_be_searched_are_counted():
+    assert search("t", path="$.level", equals="DEBUG")[1]["records_not_searched"] == 2
+    assert search("t", path="$.level", equals="DEBUG", value="WARN")[1]["records_not_searched"] == 1
+    assert client.create_topic("long")[0] == 0 and client.produce("long", batch([b"a" * 20000]))[0] == 0
+    records, end = search("long", match="regex", value="(a|b){1000}(a|c){1000}(a|d){1000}!")
+    assert (records, end["records_not_searched"]) == ([], 1), end
+
+
+def a_number_is_not_taken_for_a_schema():
+    assert [record.get("schema_id") for record in search("t")[0]] == [None, None, 7, None, 9, None]
+
+
+def transactions_that_hide_records_are_named():
+    assert client.create_topic("held")[0] == 0
+    producer = Producer(broker.client(), "open")
+    assert producer.send("held", [b"first"]) == (0, 0) and client.produce("held", batch([b"plain"])) == (0, 1)
+    states = lambda **query: [(record["offset"], record.get("transaction")) for record in search("held", **query)[0]]
+    assert states() == [] and search("held")[1]["held_back"] == 2
+    assert "open transaction" in broker.ask("GET", "/topics/held/records/0/1")[1]["detail"]
+    assert broker.get("/topics/held/records/0/1/value?isolation=read_uncommitted") == b"plain"
+    assert states(isolation="read_uncommitted") == [(0, "pending"), (1, None)]
+    assert producer.end(commit=False) == 0
+    wait_for(lambda: search("held")[1]["held_back"] == 0, "the marker")
+    assert states() == [(1, None)] and "aborted" in broker.ask("GET", "/topics/held/records/0/0")[1]["detail"]
+    assert wait_for(lambda: producer.send("held", [b"second"]) == (0, 3), "the next transaction")
+    assert states(isolation="read_uncommitted", **{"from": "newest"}) == [(3, "pending"), (1, None), (0, "aborted")]
+    assert broker.ask("GET", "/topics/held/records?isolation=none")[0] == 400
+
+
+broker = HttpBroker("search", ["transaction.state.log.num.partitions=1"]).start()
+client = broker.client()
+assert client.create_topic("t")[0] == 0 and client.produce("t", batch(VALUES)) == (0, 0)
+run(patterns_match_in_any_bytes, text_is_found_behind_json_escapes, paths_reach_into_arrays_and_behind_prefixes,
+    records_that_cannot_be_searched_are_counted, a_number_is_not_taken_for_a_schema, transactions_that_hide_records_are_named)
