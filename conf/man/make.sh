@@ -16,7 +16,7 @@ literal() {
 
 usage() {
     printf '.Bd -literal\n'
-    "$build/penstockd" --help | literal
+    "$build/$1" --help | literal
     echo .Ed
 }
 
@@ -44,17 +44,17 @@ example() {
     echo .Ed
 }
 
-# fill MARK FUNCTION: copies standard input, and replaces the line MARK with what the function prints
+# fill MARK FUNCTION [ARGUMENT]: copies standard input, and replaces the line MARK with what the function prints
 fill() {
     while IFS= read -r line; do
         if [ "$line" = "$1" ]; then
-            "$2" </dev/null
+            "$2" "${3-}" </dev/null
         else
             printf '%s\n' "$line"
         fi
     done
 }
 
-fill @HELP@ usage <"$here/penstockd.8" | fill @OPTIONS@ options >"$to/penstockd.8"
-fill @COMMANDS@ commands <"$here/penstock.1" >"$to/penstock.1"
+fill @HELP@ usage penstockd <"$here/penstockd.8" | fill @OPTIONS@ options >"$to/penstockd.8"
+fill @HELP@ usage penstock <"$here/penstock.1" | fill @COMMANDS@ commands >"$to/penstock.1"
 fill @EXAMPLE@ example <"$here/libpenstock.3" >"$to/libpenstock.3"
