@@ -2,7 +2,6 @@
 #include "client/cli/json_line.h"
 #include "client/cli/print.h"
 
-#include "common/json.h"
 #include "common/str.h"
 #include "protocol/error_codes.h"
 
@@ -150,28 +149,6 @@ void cli_end(struct cli *cli)
     pst_config_free(cli->config);
     cli_forget_settings(cli);
     cli->config = NULL;
-}
-
-bool cli_json_text(FILE *out, const void *text, size_t length)
-{
-    char character[JSON_CHARACTER_BYTES_MAX];
-    const char *at = text;
-    bool is_text = true;
-    size_t used;
-
-    if (text == NULL) {
-        fputs("null", out);
-        return true;
-    }
-    fputc('"', out);
-    for (; length > 0; at += used, length -= used) {
-        size_t bytes = json_character(str_of_bytes(at, length), character, &used);
-
-        is_text = is_text && (used > 1 || (*at & 0x80) == 0);
-        fwrite(character, 1, bytes, out);
-    }
-    fputc('"', out);
-    return is_text;
 }
 
 int64_t cli_now_us(void)

@@ -128,10 +128,6 @@ bool cli_number(const struct cli *cli, const char *name, const char *text, int64
 /* What was done to what: "created orders", or {"topic":"orders","outcome":"created"}.  Nothing with -q. */
 void cli_tell_done(const struct cli *cli, const char *done, const char *kind, const char *name);
 
-/* A JSON string with quotes, escaped; NULL is null.  False: bytes that are not UTF-8 were replaced by \ufffd.
- */
-bool cli_json_text(FILE *out, const void *text, size_t length);
-
 /* Progress of long work, on a terminal and without -q only. */
 struct cli_progress {
     bool shown;

@@ -1,5 +1,6 @@
 /* penstock doctor: the way of a client to its broker, step by step, and what stands in it. */
 #include "client/cli/cli.h"
+#include "client/cli/cluster_status.h"
 #include "client/cli/json_line.h"
 #include "client/cli/print.h"
 
@@ -28,6 +29,7 @@ static const char usage[] =
     "  login         the broker accepts the user and password\n"
     "  versions      client and broker have API versions in common\n"
     "  advertised    the brokers are reachable at their advertised addresses\n"
+    "  disk          no log directory is full or has failed (shown only if one is)\n"
     "  permission    the user can see a topic, or each TOPIC that is named\n"
     "\n"
     "It prints one line per step, or with -q only failures, and exits with 1 if a step failed.\n";
@@ -279,6 +281,17 @@ static void try_advertised(struct doctor *doctor, const struct pst_broker_info *
                   broker->port);
 }
 
+static void tell_disk(void *doctor, const struct pst_log_dir *dir, enum health_check check)
+{
+    char text[HEALTH_TEXT_BYTES];
+
+    if (health_check_level(check) != HEALTH_LEVEL_BAD)
+        return;
+    health_check_describe(check, 1, text);
+    tell_step(doctor, false, "disk", "broker %d, %s: %s", dir->broker, dir->path, text);
+}
+
+/* Once the brokers are known to be reachable, it also checks their disks, if the user may describe them. */
 static bool check_all_advertised(struct doctor *doctor)
 {
     const struct pst_cluster *cluster;
@@ -294,6 +307,8 @@ static bool check_all_advertised(struct doctor *doctor)
         tell_step(doctor, false, "advertised",
                   "the broker names no address to clients of this port: its "
                   "advertised.listeners leaves out this listener");
+    if (!doctor->failed)
+        cluster_check_disks(&doctor->cli, cluster, &(struct health_report){0}, tell_disk, doctor);
     pst_result_free(cluster);
     return !doctor->failed;
 }

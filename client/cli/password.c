@@ -109,8 +109,9 @@ static bool is_usable(const struct cli *cli, const char *password)
 
     if (length == 0)
         cli_complain(
-            cli, "the password is empty; type one at a terminal, or give it on standard input, in " VARIABLE
-                 " or with --password-file");
+            cli,
+            "no password, or an empty one: type it at a terminal, or give it on standard input, in " VARIABLE
+            " or with --password-file");
     else if ((unsigned char)password[0] <= ' ' || (unsigned char)password[length - 1] <= ' ')
         cli_complain(cli, "the password begins or ends with a blank, which clients would leave out");
     else

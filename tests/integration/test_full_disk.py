@@ -115,6 +115,9 @@ def status_and_overview_report_a_full_disk():
     disk.fill()
     done = status()
     assert done.returncode == 1 and "1 log directory is full" in done.stdout, done
+    done = subprocess.run([os.path.join(BUILD, "penstock"), "doctor", "-q", "-b", "127.0.0.1:%d" % broker.port],
+                          capture_output=True, text=True, timeout=60)
+    assert done.returncode == 1 and done.stdout.startswith("FAILED disk"), done
     wait_for(lambda: "1 log directory is full" in broker.get("/overview")["health"][0]["text"], "the overview")
     os.remove(disk.path + "/most")
     broker.stop()
