@@ -35,26 +35,31 @@ missing=
 for package in $wanted; do
     [ "$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || missing="$missing $package"
 done
-# promtool alone: Debian's package prometheus would start a server, on every address
-promtool=
-[ "${1-}" != --develop ] || command -v promtool >/dev/null || promtool=missing
-[ "$(id -u)" = 0 ] || command -v sudo >/dev/null || promtool=
-[ -n "$missing$promtool" ] || exit 0
+# Only the program of each PACKAGE:FILE, because Debian's package would start a server on every address.
+programs=
+if [ "${1-}" = --develop ] && { [ "$(id -u)" = 0 ] || command -v sudo >/dev/null; }; then
+    for program in prometheus:usr/bin/promtool nginx:usr/sbin/nginx; do
+        (PATH=$PATH:/usr/sbin && command -v "${program##*/}" >/dev/null) || programs="$programs $program"
+    done
+fi
+[ -n "$missing$programs" ] || exit 0
 
 as_root=
 if [ "$(id -u)" != 0 ]; then
     command -v sudo >/dev/null || { echo "Not root, and there is no sudo. As root: apt-get install$missing" >&2; exit 1; }
     as_root=sudo
 fi
-echo "installing$missing${promtool:+ promtool}"
+echo "installing$missing$programs"
 $as_root apt-get update -qq
 # shellcheck disable=SC2086 # one word a package
 [ -z "$missing" ] || $as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $missing
-[ -n "$promtool" ] || exit 0
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
-if (cd "$folder" && apt-get download -qq prometheus && dpkg-deb --fsys-tarfile prometheus_*.deb | tar -x ./usr/bin/promtool); then
-    $as_root install -m 755 "$folder/usr/bin/promtool" /usr/local/bin/promtool
-else
-    echo "promtool could not be had: its test skips itself" >&2
-fi
+for program in $programs; do
+    package=${program%:*} file=${program#*:}
+    if (cd "$folder" && apt-get download -qq "$package" && dpkg-deb --fsys-tarfile "$package"_*.deb | tar -x "./$file"); then
+        $as_root install -m 755 "$folder/$file" /usr/local/bin/
+    else
+        echo "${file##*/} could not be installed: its test skips itself" >&2
+    fi
+done

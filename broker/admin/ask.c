@@ -74,6 +74,8 @@ static enum pst_status send_request(int fd, const struct api *api, int16_t versi
     buf_put_be32(&frame, 0);
     request_header_encode(&header, &frame);
     status = message_encode(api->request, version, request, &frame);
+    if (status != PST_OK && frame.status == PST_OK)
+        status = PST_OUT_OF_RANGE;
     if (status == PST_OK)
         status = frame.status;
     if (status == PST_OK) {
@@ -134,6 +136,11 @@ bool ask_or_fail(struct http_call *call, int16_t api_key, int16_t version, const
 
     if (status == PST_OK)
         return true;
+    if (status == PST_OUT_OF_RANGE) {
+        http_problem(call, 422, NULL, NULL, "a name or value is too long for a %s request",
+                     api_find(api_key)->name);
+        return false;
+    }
     http_problem(call, status == PST_DENIED ? 403 : 500, NULL, NULL, "%s: %s", api_find(api_key)->name,
                  status == PST_DENIED ? "the broker refused the request" : pst_status_text(status));
     return false;

@@ -12,7 +12,7 @@
 
 /* `request` and `response` are structs of the API's schemas, in a version that the broker serves.  The
  * response lives in the call's arena.  PST_DENIED, PST_INVALID: the broker closed the connection instead of
- * answering; PST_TIMEOUT; PST_NOMEM; PST_FULL. */
+ * answering; PST_OUT_OF_RANGE: a string is too long for the protocol; PST_TIMEOUT; PST_NOMEM; PST_FULL. */
 MUST_CHECK enum pst_status ask_broker(struct http_call *call, int16_t api_key, int16_t version,
                                       const void *request, void *ret_response);
 /* The same, for what others answer, who may be gone: PST_TIMEOUT after so long. */

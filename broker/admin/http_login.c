@@ -99,6 +99,7 @@ struct attempt {
     struct arena *arena;
     struct principal *principal; /* referenced */
     const char *mechanism;
+    bool checked_login;  /* the certificate was in order, and the Authorization header was checked */
     struct str user;     /* as claimed; null: not known */
     const char *refusal; /* for the log */
     const char *advice;  /* for the client, who must not learn more than this */
@@ -207,6 +208,7 @@ static void check_authorization(struct attempt *attempt, const char *authorizati
 {
     struct str rest;
 
+    attempt->checked_login = true;
     if (has_scheme(authorization, "Basic", &rest))
         check_basic(attempt, rest);
     else if (has_scheme(authorization, "Bearer", &rest))
@@ -280,11 +282,13 @@ static bool is_known_host(const struct http_exchange *exchange)
     return http_host_is_known(exchange->host, exchange->call.options->http_hosts, exchange->server->machine);
 }
 
-static void respond_unauthorized(struct http_exchange *exchange, const char *advice)
+/* 401 makes a browser ask for a password, which cannot replace a certificate. */
+static void respond_refused(struct http_exchange *exchange, bool wants_login, const char *advice)
 {
-    if (uses_sasl(exchange))
+    if (wants_login)
         http_header(&exchange->call, "WWW-Authenticate", "Basic realm=\"penstock\", charset=\"UTF-8\"");
-    http_problem(&exchange->call, 401, NULL, NULL, "%s (HTTP authenticates as listener %s does)", advice,
+    http_problem(&exchange->call, wants_login ? 401 : 403, NULL, NULL,
+                 "%s (HTTP authenticates as listener %s does)", advice,
                  exchange->server->login_rules.listener_name);
 }
 
@@ -295,7 +299,7 @@ static bool admit_anonymous(struct http_exchange *exchange)
 
     if (!exchange->server->login_rules.allows_anonymous ||
         (!may_be_anonymous_here(exchange) && uses_sasl(exchange))) {
-        respond_unauthorized(exchange, "log in with a user name and password, or a token");
+        respond_refused(exchange, true, "log in with a user name and password, or a token");
     } else if (!may_be_anonymous_here(exchange)) {
         http_problem(call, 403, NULL, NULL,
                      "without a login this is served only to the broker's own machine%s; set "
@@ -330,7 +334,7 @@ bool http_login(struct http_call *call)
     if (attempt.refusal != NULL) {
         log_refusal(&attempt);
         http_answer_late(call);
-        respond_unauthorized(exchange, attempt.advice);
+        respond_refused(exchange, attempt.checked_login, attempt.advice);
         return false;
     }
     if (attempt.principal == NULL)

@@ -60,6 +60,8 @@ def only_one_listeners_accounts_count():
         "inter.broker.listener.name=NODES", *plain_users("NODES", "node"), *plain_users("CLIENTS", "app"),
         "listener.name.scram.sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512",
         "listener.name.tokens.sasl.enabled.mechanisms=OAUTHBEARER",
+        "listener.name.tokens.oauthbearer.sasl.server.callback.handler.class="
+        "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler",
         "listener.name.tokens.oauthbearer.sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;"])
     token = bearer("entra", groups=["%036d" % i for i in range(500)])  # 26 KB
 
@@ -82,20 +84,20 @@ def a_certificate_listener_takes_certificates_and_no_passwords():
     shutil.copy(TMP + "/other-ca.crt", TMP + "/clients.crt")
     broker = HttpBroker("mtls", ["listeners=SSL://127.0.0.1:0", *STORES, "ssl.client.auth=required", AUTHORIZER, "super.users=User:admin",
                                  "listener.name.ssl.ssl.principal.mapping.rules=RULE:^CN=(.*)$/$1/"]).start()
-    assert user_of(broker, login="admin:secret") == user_of(broker) == 401
+    assert user_of(broker, login="admin:secret") == user_of(broker) == 403
     assert " http.unusable " in broker.text()
     broker.stop()
     broker.settings.append(HTTPS)
     broker.start()
-    assert [user_of(broker, context=tls(name)) for name in ("admin", "eve", "other-admin", None)] == ["admin", "eve", 401, 401]
-    assert user_of(broker, context=tls(), login="admin:secret") == 401
-    assert [broker.send("/metrics", context=tls(name)).status for name in ("admin", "eve", None)] == [200, 403, 401]
+    assert [user_of(broker, context=tls(name)) for name in ("admin", "eve", "other-admin", None)] == ["admin", "eve", 403, 403]
+    assert user_of(broker, context=tls(), login="admin:secret") == 403
+    assert [broker.send("/metrics", context=tls(name)).status for name in ("admin", "eve", None)] == [200, 403, 403]
     assert broker.send("/health/ready", context=tls()).status == 200
     assert re.search(r' login.refused .*mechanism=HTTP-Certificate user="CN=admin"', broker.text())
     broker.stop()
     broker.settings.append("listener.name.ssl.ssl.truststore.location=%s/clients.crt" % TMP)  # not the HTTPS port's store
     broker.start()
-    assert [user_of(broker, context=tls(name)) for name in ("admin", "other-admin")] == [401, "admin"]
+    assert [user_of(broker, context=tls(name)) for name in ("admin", "other-admin")] == [403, "admin"]
     broker.stop()
 
 
@@ -103,14 +105,14 @@ def a_listener_that_wants_both_gets_both():
     broker = HttpBroker("both", ["listeners=SASL_SSL://127.0.0.1:0", HTTPS, *STORES, *plain_users("SASL_SSL", "app"),
                                  "listener.name.sasl_ssl.ssl.client.auth=required"]).start()
     assert user_of(broker, context=tls("eve"), login="app:secret") == "app"
-    assert [user_of(broker, context=tls(name), login="app:secret") for name in (None, "other-admin")] == [401, 401]
+    assert [user_of(broker, context=tls(name), login="app:secret") for name in (None, "other-admin")] == [403, 403]
     assert user_of(broker, context=tls("eve")) == 401
     broker.stop()
 
 
 def the_https_port_can_require_certificates_of_its_own():
     broker = HttpBroker("own", [HTTPS, *STORES, "ssl.client.auth=required"]).start()
-    assert [user_of(broker, context=tls(name)) for name in ("eve", "other-admin", None)] == [None, 401, 401]
+    assert [user_of(broker, context=tls(name)) for name in ("eve", "other-admin", None)] == [None, 403, 403]
     assert broker.send("/health", context=tls()).status == 200
     broker.stop()
 

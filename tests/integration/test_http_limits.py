@@ -147,6 +147,7 @@ def parameters_are_checked():
     assert (status, problem["field"]) == (400, "valeu") and " value," in problem["detail"]
     assert broker.ask("DELETE", "/topics/t?dry_run=1")[0] == 400
     assert broker.get("/topics/t?_=1")["name"] == "t" and broker.send("/health?probe=1").status == 200
+    assert broker.ask("POST", "/topics/t/partitions/0", {"dir": "x" * 40000})[0] == 422
     for group in (".", ".."):
         GroupClient(broker.port).find_coordinator(group)
         GroupClient(broker.port).commit(group, {("t", 0): 1})
