@@ -147,13 +147,17 @@ static bool allocate_to(struct window *window, int64_t target, int64_t ahead_byt
 static bool map_span(struct window *window)
 {
     size_t length = (size_t)(window->end - window->begin);
+    bool huge = window->kind == WINDOW_HUGE_PAGES;
 
     window->at = window->log->env.files->map(window->segment->fd, window->begin, length);
     if (window->at == NULL)
         return false;
-    /* Without this advice a fault reads megabytes ahead.  A kernel without huge pages refuses the second. */
-    (void)madvise(window->at, length, MADV_RANDOM);
-    (void)madvise(window->at, length, window->kind == WINDOW_HUGE_PAGES ? MADV_HUGEPAGE : MADV_NOHUGEPAGE);
+    /* MADV_RANDOM keeps a fault in a small window from reading megabytes ahead.  Huge pages need
+     * MADV_SEQUENTIAL: without it, recent kernels count each new page as a cache miss, and allocate only
+     * small pages after 100 misses in a file.  Read-ahead stops at the end of the file, where the window ends
+     * too. */
+    (void)madvise(window->at, length, huge ? MADV_SEQUENTIAL : MADV_RANDOM);
+    (void)madvise(window->at, length, huge ? MADV_HUGEPAGE : MADV_NOHUGEPAGE);
     return true;
 }
 

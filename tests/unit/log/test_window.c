@@ -273,6 +273,45 @@ static void the_window_grows_and_shrinks_with_the_rate(void **state)
     log_fixture_free(&fixture);
 }
 
+/* Whether /proc/self/smaps has this flag for the mapping at the log's end. */
+static bool window_has_flag(struct log_fixture *fixture, const char *flag)
+{
+    unsigned long at = (unsigned long)window_place(fixture->log, log_active(fixture->log)->size_bytes, 1);
+    FILE *maps = fopen("/proc/self/smaps", "re");
+    bool inside = false, found = false;
+    char line[PATH_MAX + 128];
+
+    assert_true(at != 0);
+    assert_non_null(maps);
+    while (fgets(line, sizeof line, maps) != NULL) {
+        char *rest;
+        unsigned long begin = strtoul(line, &rest, 16);
+
+        if (*rest == '-')
+            inside = begin <= at && at < strtoul(rest + 1, NULL, 16);
+        else if (inside && strncmp(line, "VmFlags:", 8) == 0)
+            found = strstr(line, flag) != NULL;
+    }
+    fclose(maps);
+    return found;
+}
+
+/* Without the sequential advice only the first 200 MB of a segment get huge pages.  Whether a page is huge
+ * also depends on the machine's free memory, so the test looks at the advice. */
+static void a_huge_window_is_advised_sequential_and_a_small_one_random(void **state)
+{
+    struct log_fixture fixture;
+
+    (void)state;
+    init_mapped(&fixture);
+    log_fixture_open(&fixture, true, 0);
+    assert_int_equal(append_paced(&fixture, &small, 10, 10), 8);
+    assert_true(window_has_flag(&fixture, " rr "));
+    assert_true(heat(&fixture));
+    assert_true(window_has_flag(&fixture, " sr "));
+    log_fixture_free(&fixture);
+}
+
 static void a_quiet_log_gives_back_its_window_and_is_cut_to_its_last_batch(void **state)
 {
     struct log_fixture fixture;
@@ -578,6 +617,7 @@ int main(void)
         cmocka_unit_test(a_follower_appends_through_its_window),
         cmocka_unit_test(a_mapping_is_replaced_at_the_end_of_its_span_and_of_a_segment),
         cmocka_unit_test(the_window_grows_and_shrinks_with_the_rate),
+        cmocka_unit_test(a_huge_window_is_advised_sequential_and_a_small_one_random),
         cmocka_unit_test(a_quiet_log_gives_back_its_window_and_is_cut_to_its_last_batch),
         cmocka_unit_test(an_append_during_the_cut_is_not_cut_off),
         cmocka_unit_test(the_exceptions_are_written_unless_the_mode_is_mmap),
