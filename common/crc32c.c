@@ -69,6 +69,7 @@ __attribute__((target("sse4.2"))) static uint32_t crc32c_sse42(uint32_t start, c
         uint64_t second = 0;
         uint64_t third = 0;
 
+#pragma GCC unroll 8
         for (size_t i = 0; i < LANE_BYTES; i += 8) {
             uint64_t a;
             uint64_t b;
@@ -102,16 +103,26 @@ __attribute__((target("sse4.2"))) static uint32_t crc32c_sse42(uint32_t start, c
 /* Folding: 16 bytes can be replaced by their two halves multiplied by x^(D+64) and x^D, added to the 16 bytes
  * that come D bits later: the CRC stays the same.  Four registers of 64 bytes take 256 bytes a step; at the
  * end everything is folded into the last 16 bytes, whose CRC is that of all. */
-#define FOLD_CPU        __attribute__((target("avx512f,avx512vl,avx512dq,vpclmulqdq,pclmul,sse4.2")))
-#define FOLD_STEP_BYTES 256u
-#define FOLD_BYTES_MIN  (2 * FOLD_STEP_BYTES) /* below, one stream is as fast */
+#define FOLD_CPU           __attribute__((target("avx512f,avx512vl,avx512dq,vpclmulqdq,pclmul,sse4.2")))
+#define FOLD_STEP_BYTES    256u
+#define FOLD_BYTES_MIN     (2 * FOLD_STEP_BYTES) /* below, one stream is as fast */
+
+/* With registers of 32 bytes folding is no faster than the crc32 instruction, but the CPU can do both at
+ * once. So each block has a part that is folded, and after it three lanes for the instruction. */
+#define MIXED_CPU          __attribute__((target("avx2,vpclmulqdq,pclmul,sse4.2")))
+#define MIXED_STEP_BYTES   128u
+#define MIXED_STEPS        8u
+#define MIXED_FOLDED_BYTES (MIXED_STEPS * MIXED_STEP_BYTES)
+#define MIXED_BLOCK_BYTES  (MIXED_FOLDED_BYTES + 3 * LANE_BYTES)
 
 struct fold_factors {
     uint64_t first; /* for the half that comes first in the message */
     uint64_t second;
 };
 
+static struct fold_factors fold_past_lanes;
 static struct fold_factors fold_2048;
+static struct fold_factors fold_1024;
 static struct fold_factors fold_512;
 static struct fold_factors fold_384;
 static struct fold_factors fold_256;
@@ -136,7 +147,9 @@ static struct fold_factors fold_factors(unsigned distance_bits)
 
 static void make_fold_factors(void)
 {
+    fold_past_lanes = fold_factors(8 * (MIXED_STEP_BYTES + 3 * LANE_BYTES));
     fold_2048 = fold_factors(2048);
+    fold_1024 = fold_factors(1024);
     fold_512 = fold_factors(512);
     fold_384 = fold_factors(384);
     fold_256 = fold_factors(256);
@@ -151,7 +164,8 @@ FOLD_CPU static inline __m512i fold_64(__m512i from, const struct fold_factors *
                                      _mm512_clmulepi64_epi128(from, by, 0x11), onto, 0x96 /* a ^ b ^ c */);
 }
 
-FOLD_CPU static inline __m128i fold_16(__m128i from, const struct fold_factors *factors, __m128i onto)
+__attribute__((target("pclmul"))) static inline __m128i
+fold_16(__m128i from, const struct fold_factors *factors, __m128i onto)
 {
     __m128i by = _mm_set_epi64x((int64_t)factors->second, (int64_t)factors->first);
 
@@ -159,12 +173,18 @@ FOLD_CPU static inline __m128i fold_16(__m128i from, const struct fold_factors *
         onto, _mm_xor_si128(_mm_clmulepi64_si128(from, by, 0x00), _mm_clmulepi64_si128(from, by, 0x11)));
 }
 
+__attribute__((target("sse4.2"))) static inline uint32_t crc_of_folded(__m128i last)
+{
+    uint64_t crc = _mm_crc32_u64(0, (uint64_t)_mm_extract_epi64(last, 0));
+
+    return ~(uint32_t)_mm_crc32_u64(crc, (uint64_t)_mm_extract_epi64(last, 1));
+}
+
 FOLD_CPU static uint32_t crc32c_avx512(uint32_t start, const void *bytes, size_t length)
 {
     const uint8_t *at = bytes;
     __m512i lanes[4];
     __m128i last;
-    uint64_t crc;
 
     if (length < FOLD_BYTES_MIN)
         return crc32c_sse42(start, bytes, length);
@@ -182,16 +202,86 @@ FOLD_CPU static uint32_t crc32c_avx512(uint32_t start, const void *bytes, size_t
     last = fold_16(_mm512_extracti32x4_epi32(lanes[3], 0), &fold_384, last);
     last = fold_16(_mm512_extracti32x4_epi32(lanes[3], 1), &fold_256, last);
     last = fold_16(_mm512_extracti32x4_epi32(lanes[3], 2), &fold_128, last);
-    crc = _mm_crc32_u64(0, (uint64_t)_mm_extract_epi64(last, 0));
-    crc = _mm_crc32_u64(crc, (uint64_t)_mm_extract_epi64(last, 1));
-    return crc32c_sse42(~(uint32_t)crc, at, length);
+    return crc32c_sse42(crc_of_folded(last), at, length);
 }
 
-static bool cpu_folds(void)
+MIXED_CPU static inline __m256i fold_32(__m256i from, const struct fold_factors *factors, __m256i onto)
+{
+    __m256i by =
+        _mm256_broadcastsi128_si256(_mm_set_epi64x((int64_t)factors->second, (int64_t)factors->first));
+
+    return _mm256_xor_si256(onto, _mm256_xor_si256(_mm256_clmulepi64_epi128(from, by, 0x00),
+                                                   _mm256_clmulepi64_epi128(from, by, 0x11)));
+}
+
+/* `crc` is that of the bytes before `at` which are not in the registers. */
+MIXED_CPU static inline void fold_step(__m256i folded[4], const struct fold_factors *factors,
+                                       const uint8_t *at, uint32_t crc)
+{
+    const __m256i *next = (const void *)at;
+
+    folded[0] = fold_32(folded[0], factors,
+                        _mm256_xor_si256(_mm256_loadu_si256(next), _mm256_set_epi64x(0, 0, 0, crc)));
+    folded[1] = fold_32(folded[1], factors, _mm256_loadu_si256(next + 1));
+    folded[2] = fold_32(folded[2], factors, _mm256_loadu_si256(next + 2));
+    folded[3] = fold_32(folded[3], factors, _mm256_loadu_si256(next + 3));
+}
+
+MIXED_CPU static inline uint64_t crc_of_32_bytes(uint64_t crc, const uint8_t *at)
+{
+    uint64_t words[4];
+
+    memcpy(&words[0], at, 8);
+    memcpy(&words[1], at + 8, 8);
+    memcpy(&words[2], at + 16, 8);
+    memcpy(&words[3], at + 24, 8);
+    return _mm_crc32_u64(_mm_crc32_u64(_mm_crc32_u64(_mm_crc32_u64(crc, words[0]), words[1]), words[2]),
+                         words[3]);
+}
+
+MIXED_CPU static uint32_t crc32c_avx2(uint32_t start, const void *bytes, size_t length)
+{
+    const uint8_t *at = bytes;
+    __m256i folded[4] = {0};
+    uint32_t crc = ~start;
+    __m128i last;
+
+    _Static_assert(LANE_BYTES == MIXED_STEPS * 32, "a step takes 32 bytes of each lane");
+    if (length < MIXED_BLOCK_BYTES + MIXED_STEP_BYTES)
+        return crc32c_sse42(start, bytes, length);
+    for (; length >= MIXED_BLOCK_BYTES + MIXED_STEP_BYTES;
+         at += MIXED_BLOCK_BYTES, length -= MIXED_BLOCK_BYTES) {
+        const uint8_t *lanes = at + MIXED_FOLDED_BYTES;
+        uint64_t a = 0, b = 0, c = 0;
+
+#pragma GCC unroll 8
+        for (unsigned i = 0; i < MIXED_STEPS; i++) {
+            fold_step(folded, i == 0 ? &fold_past_lanes : &fold_1024, at + i * MIXED_STEP_BYTES,
+                      i == 0 ? crc : 0);
+            a = crc_of_32_bytes(a, lanes + 32 * i);
+            b = crc_of_32_bytes(b, lanes + LANE_BYTES + 32 * i);
+            c = crc_of_32_bytes(c, lanes + 2 * LANE_BYTES + 32 * i);
+        }
+        crc = shift_lane(shift_lane((uint32_t)a) ^ (uint32_t)b) ^ (uint32_t)c;
+    }
+    fold_step(folded, &fold_past_lanes, at, crc);
+    folded[2] = fold_32(folded[0], &fold_512, folded[2]);
+    folded[3] = fold_32(folded[1], &fold_512, folded[3]);
+    folded[3] = fold_32(folded[2], &fold_256, folded[3]);
+    last = fold_16(_mm256_castsi256_si128(folded[3]), &fold_128, _mm256_extracti128_si256(folded[3], 1));
+    return crc32c_sse42(crc_of_folded(last), at + MIXED_STEP_BYTES, length - MIXED_STEP_BYTES);
+}
+
+static bool cpu_folds_32(void)
+{
+    return __builtin_cpu_supports("avx2") && __builtin_cpu_supports("vpclmulqdq") &&
+           __builtin_cpu_supports("pclmul");
+}
+
+static bool cpu_folds_64(void)
 {
     return __builtin_cpu_supports("avx512f") && __builtin_cpu_supports("avx512vl") &&
-           __builtin_cpu_supports("avx512dq") && __builtin_cpu_supports("vpclmulqdq") &&
-           __builtin_cpu_supports("pclmul");
+           __builtin_cpu_supports("avx512dq");
 }
 
 #elif defined(__aarch64__)
@@ -219,7 +309,7 @@ __attribute__((target("+crc"))) static uint32_t crc32c_armv8(uint32_t crc, const
 #endif
 
 /* What this CPU can run, the fastest last. */
-static struct crc32c_variant variants[3] = {{"table", crc32c_table}};
+static struct crc32c_variant variants[4] = {{"table", crc32c_table}};
 static unsigned variant_count = 1;
 static uint32_t (*fastest)(uint32_t crc, const void *bytes, size_t length) = crc32c_table;
 
@@ -263,9 +353,11 @@ __attribute__((constructor)) static void choose(void)
     __builtin_cpu_init();
     if (__builtin_cpu_supports("sse4.2")) {
         add_variant("sse4.2", crc32c_sse42);
-        if (cpu_folds()) {
+        if (cpu_folds_32()) {
             make_fold_factors();
-            add_variant("avx512", crc32c_avx512);
+            add_variant("avx2", crc32c_avx2);
+            if (cpu_folds_64())
+                add_variant("avx512", crc32c_avx512);
         }
     }
 #elif defined(__aarch64__)

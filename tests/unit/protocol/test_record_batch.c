@@ -272,7 +272,7 @@ static void every_crc_implementation_agrees_with_the_table(void **state)
         bytes[i] = (uint8_t)(i * 2654435761u >> 13);
     assert_int_equal(crc32c(0, "123456789", 9), 0xe3069283); /* the check value of CRC-32C */
     for (unsigned i = 0; i < count; i++) {
-        for (size_t length = 0; length < SIZE; length += length < 1200 ? 1 : 97) {
+        for (size_t length = 0; length < SIZE; length += length < 4000 ? 1 : 97) {
             const uint8_t *at = bytes + length % 8;
 
             assert_int_equal(variants[i].run(7, at, length), variants[0].run(7, at, length));
