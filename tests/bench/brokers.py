@@ -1,15 +1,15 @@
 """Brokers to be measured, the machine's settings while it is done, and the programs built for it."""
-import contextlib, glob, mmap, os, platform, re, resource, shutil, signal, subprocess, sys, tempfile, time
+import glob, os, platform, re, resource, shutil, signal, subprocess, sys, tempfile, time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 sys.path[:0] = [os.path.join(ROOT, "tests/integration"), os.path.join(ROOT, "tests/clients")]
-import install, kafka
+import install, kafka, warm_memory
 from penstock import Client, Closed
 
 CONGESTION = "/proc/sys/net/ipv4/tcp_congestion_control"
 DELETE_SOON = "log.segment.delete.delay.ms=1000"  # what one pass has written must not fill the disk, nor load it in the next
-WARM_BYTES = 4 << 30
+SPARE_BYTES = 1 << 30  # of warm memory, for the client and for whatever else runs
 RDKAFKA_SOURCE = "/usr/share/doc/librdkafka-dev/examples/rdkafka_performance.c"
 # rdkafka_performance lingers for a second, which would be part of every throughput; 5 ms is the library's default.
 RDKAFKA_SETTINGS = ["-X", "linger.ms=5", "-X", "log_level=2", "-X", "broker.address.family=v4"]
@@ -35,15 +35,10 @@ class Clock:
         return time.clock_gettime(self.clock)
 
 
-def level_ground(load_bytes=WARM_BYTES):
-    """Right before a load.  Nobody is to pay for somebody else's dirty pages, nor for memory that a virtual machine has handed back
-    to its host: the first touch of that costs three times as much as producing.  What is touched here stays for some seconds."""
+def level_ground(load_bytes=warm_memory.RESERVE_BYTES_MAX):
+    """Call it right before a load, so that the load pays neither for earlier dirty pages nor for cold memory."""
     os.sync()
-    size = min(WARM_BYTES, (2 * load_bytes >> 21 << 21) + (128 << 20), os.sysconf("SC_AVPHYS_PAGES") // 2 * mmap.PAGESIZE)
-    with mmap.mmap(-1, size, flags=mmap.MAP_PRIVATE) as memory:
-        with contextlib.suppress(OSError):  # a kernel without them
-            memory.madvise(mmap.MADV_HUGEPAGE)  # freed whole, as large folios need it
-        memory[::mmap.PAGESIZE] = bytes(size // mmap.PAGESIZE)
+    warm_memory.supply(2 * load_bytes + SPARE_BYTES)
 
 
 class Conditions:

@@ -6,11 +6,11 @@ from tables import median, number, spread, verdict
 
 APPEND_WRITE = "penstock.log.append.mode=write"
 AGREEMENT = 1.1
-WARM_UP_PASSES_MAX = 8
-WARM_UP_SHARE = 0.3
+WARM_UP_PASSES_MAX = 15
 MODES_TOLERANCE = 1.05
 # Unbound workers write pages back and convert extents; the high-priority ones complete block requests.
 WRITEBACK_THREADS = re.compile(r"kworker/u|kworker/\d+:\d+H|jbd2/|xfsaild/")
+EVENT_LOOPS = re.compile(r"loop-")
 
 
 class Failed(Exception):
@@ -20,24 +20,34 @@ class Failed(Exception):
 LOAD_ERRORS = (Failed, Unavailable, Closed, OSError, AssertionError, ValueError, LookupError, subprocess.SubprocessError, install.Failure)
 
 
-def writeback_seconds():
-    """CPU time by process id.  Empty in a container, which cannot see the kernel's threads."""
+def thread_seconds(folders, names):
+    """The CPU time of each thread whose name matches, by its folder in /proc."""
     found = {}
-    for folder in glob.glob("/proc/[0-9]*"):
+    for folder in glob.glob(folders):
         try:
             with open(folder + "/comm", errors="replace") as name, open(folder + "/schedstat") as times:
-                if WRITEBACK_THREADS.match(name.read()):
+                if names.match(name.read()):
                     found[folder] = int(times.read().split()[0]) / 1e9
         except OSError:
             continue  # it has ended
     return found
 
 
+def writeback_seconds():
+    """Empty in a container, which cannot see the kernel's threads."""
+    return thread_seconds("/proc/[0-9]*", WRITEBACK_THREADS)
+
+
+def event_loop_seconds(brokers):
+    """0 for Kafka, whose threads have other names."""
+    return sum(sum(thread_seconds("/proc/%d/task/*" % broker.process.pid, EVENT_LOOPS).values()) for broker in brokers)
+
+
 class Meter:
     """The CPU time of some brokers, and of the kernel's writeback on their behalf.  Start it after a sync."""
 
     def __init__(self, *brokers):
-        self.before = writeback_seconds()
+        self.brokers, self.before, self.loops_before = brokers, writeback_seconds(), event_loop_seconds(brokers)
         self.clocks = [Clock(broker.process.pid) for broker in brokers]
 
     def stop(self, scale):
@@ -47,14 +57,16 @@ class Meter:
         writeback = time.thread_time() - began
         process = sum(clock.seconds() for clock in self.clocks)
         writeback += sum(max(seconds - self.before.get(pid, 0), 0) for pid, seconds in writeback_seconds().items())
-        return {"process": process * scale, "writeback": writeback * scale, "total": (process + writeback) * scale}
+        return {"process": process * scale, "writeback": writeback * scale, "total": (process + writeback) * scale,
+                "event loop": (event_loop_seconds(self.brokers) - self.loops_before) * scale}
 
 
-def add_arguments(parser, root, passes):
+def add_arguments(parser, root, passes, kafka=True):
     parser.add_argument("--build", default=os.path.join(root, "build/release"), help="an optimised build")
     parser.add_argument("--quick", action="store_true", help="a smoke test: tiny loads, one pass, no setting of the machine changed")
     parser.add_argument("--record", action="store_true", help="rewrite the tables in the READMEs, after every pass")
-    parser.add_argument("--no-kafka", action="store_true")
+    if kafka:
+        parser.add_argument("--no-kafka", action="store_true")
     parser.add_argument("--passes", type=int, default=passes, help="at most so many (default %(default)s)")
     parser.add_argument("--minutes", type=float, default=float("inf"), help="start no pass that would end later than this")
 
@@ -65,7 +77,7 @@ class Series:
     def __init__(self, quick=False, passes=1, minutes=float("inf")):
         self.quick, self.passes_max = quick, 1 if quick else passes
         self.began, self.seconds = time.monotonic(), minutes * 60
-        self.results, self.notes, self.failures, self.passes = {}, [], 0, 0
+        self.results, self.notes, self.failures, self.passes, self.cold_rows = {}, [], 0, 0, set()
 
     def attempt(self, what, action, *arguments):
         """None after a failure, which the notes then tell."""
@@ -87,23 +99,26 @@ class Series:
         return rows
 
     def warm_up(self, loads, after_pass=lambda: None):
-        """Repeats each of Kafka's loads ({name: function}) until two passes in a row agree in the first figure of all its rows.
-        After two passes it stops when it has used its share of the run's time."""
+        """Repeats each of Kafka's loads ({name: function}) until two passes in a row have agreed in the first figure of each of its rows.
+        The run's time limit does not cut this short."""
         last, cold, passes = {}, dict(loads), 0
-        end = time.monotonic() + WARM_UP_SHARE * self.seconds
-        while cold and (passes < 2 or (not self.quick and passes < WARM_UP_PASSES_MAX and time.monotonic() < end)):
+        while cold and passes < (2 if self.quick else WARM_UP_PASSES_MAX):
             passes += 1
             for name, load in list(cold.items()):
-                if passes > 2 and time.monotonic() > end:
-                    break
                 costs = {row: next(iter(figures.values())) for row, figures in self.run("warm-up %d" % passes, "kafka", name, load).items()}
-                if costs and all(row in last and max(cost, last[row]) <= AGREEMENT * min(cost, last[row]) for row, cost in costs.items()):
+                for row, cost in costs.items():
+                    if row not in last:
+                        self.cold_rows.add(row)
+                    elif max(cost, last[row]) <= AGREEMENT * min(cost, last[row]):
+                        self.cold_rows.discard(row)
+                if not self.cold_rows & costs.keys():  # or the load has failed, which has a note of its own
                     del cold[name]
                 last.update(costs)
             self.attempt("cleaning up", after_pass)
         if cold:
-            self.notes.append("In up to %d warm-up passes Kafka never agreed with its previous pass within 10 %% for: %s." % (passes, "; ".join(cold)))
-        elif loads:
+            self.notes.append("In %d warm-up passes Kafka never agreed with its previous pass within 10 %% for: %s."
+                              % (passes, "; ".join(sorted(self.cold_rows))))
+        elif loads and not self.failures:
             self.notes.append("Kafka agreed with its previous pass within 10 %% in every load after at most %d warm-up passes." % passes)
 
     def turns(self):
@@ -120,9 +135,13 @@ class Series:
         first = self.passes % len(brokers)
         return brokers[first:] + brokers[:first]
 
-    def measure(self, who, name, load):
-        for row, figures in self.run("pass %d" % self.passes, who, name, load).items():
-            self.results.setdefault((row, who), {})[self.passes] = figures
+    def keep(self, who, rows, repeat=0):
+        for row, figures in rows.items():
+            self.results.setdefault((row, who), {})[self.passes, repeat] = figures
+
+    def measure(self, who, name, load, repeat=0):
+        """`repeat` tells apart several measurements of a load within one pass."""
+        self.keep(who, self.run("pass %d" % self.passes, who, name, load), repeat)
 
     def values(self, row, who, key):
         return [figures[key] for figures in self.results.get((row, who), {}).values() if key in figures]

@@ -1,5 +1,5 @@
 """Figures as text, and where they are kept."""
-import statistics
+import math, statistics
 
 
 def number(value, digits=3):
@@ -17,6 +17,26 @@ def spread(values, digits=3):
     if len(values) < 2:
         return median(values, digits)
     return "%s (%s–%s)" % (median(values, digits), number(min(values), digits), number(max(values), digits))
+
+
+def confidence_interval(values):
+    """Two of the values, between which the true median lies with a probability of at least 95 % (the sign test).  None for fewer than six."""
+    count, ordered = len(values), sorted(values)
+    rank = sum(sum(math.comb(count, i) for i in range(k + 1)) <= 0.025 * 2 ** count for k in range(count))
+    return (ordered[rank - 1], ordered[-rank]) if rank else None
+
+
+def estimate(ratios, target=None, at_least=False):
+    """Two cells: the median with its confidence interval, and the verdict on the median."""
+    if not ratios:
+        return ["", ""]
+    interval = confidence_interval(ratios)
+    cell = "%.2f" % statistics.median(ratios) + (" (%.2f–%.2f)" % interval if interval else "")
+    if target is None:
+        return [cell, ""]
+    reached = [ratio >= target if at_least else ratio <= target for ratio in (statistics.median(ratios), *(interval or ()))]
+    doubt = "" if interval and len(set(reached)) == 1 else ", not significant"
+    return [cell, "%s: %s%s" % (number(target), "reached" if reached[0] else "**missed**", doubt)]
 
 
 def verdict(ratios, target, at_least=False):
