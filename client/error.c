@@ -1,10 +1,26 @@
 #include "client/error.h"
 
+#include "client/link/link_error.h"
 #include "protocol/error_codes.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+
+#define SAME_CODE(name)                                                                                      \
+    _Static_assert((int)LINK_ERR_##name == (int)PST_ERR_##name,                                              \
+                   "the library returns the link's codes unchanged")
+SAME_CODE(NONE);
+SAME_CODE(INVALID_ARGUMENT);
+SAME_CODE(NO_MEMORY);
+SAME_CODE(TIMED_OUT);
+SAME_CODE(TRANSPORT);
+SAME_CODE(BAD_RESPONSE);
+SAME_CODE(UNSUPPORTED);
+SAME_CODE(CLOSED);
+SAME_CODE(SYSTEM);
+SAME_CODE(TLS);
+SAME_CODE(AUTHENTICATION);
 
 struct local_error {
     pst_err_t code;

@@ -93,14 +93,14 @@ static void answer_questions(const struct offsets_request *request, struct str t
         *at->answer = found->offset;
 }
 
-static void leader_listed_offsets(struct peer_request *peer, pst_err_t error, const char *text,
+static void leader_listed_offsets(struct peer_request *peer, link_err_t error, const char *text,
                                   const void *body)
 {
     const struct offsets_request *request = CONTAINER_OF(peer, struct offsets_request, peer);
     const struct list_offsets_response *response = body;
 
     (void)text; /* the peers log it */
-    for (int32_t i = 0; error == PST_ERR_NONE && i < response->topics_count; i++) {
+    for (int32_t i = 0; error == LINK_ERR_NONE && i < response->topics_count; i++) {
         for (int32_t k = 0; k < response->topics[i].partitions_count; k++)
             answer_questions(request, response->topics[i].name, &response->topics[i].partitions[k]);
     }

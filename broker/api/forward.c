@@ -106,7 +106,7 @@ static int16_t open_envelope(const struct forwarding *forwarding, const struct e
     return KAFKA_NONE;
 }
 
-static void envelope_answered(struct peer_request *request, pst_err_t error, const char *text,
+static void envelope_answered(struct peer_request *request, link_err_t error, const char *text,
                               const void *response)
 {
     struct forwarding *forwarding = CONTAINER_OF(request, struct forwarding, request);
@@ -114,13 +114,13 @@ static void envelope_answered(struct peer_request *request, pst_err_t error, con
     void *answer = NULL;
     int16_t code;
 
-    if (error == PST_ERR_NONE)
+    if (error == LINK_ERR_NONE)
         code = open_envelope(forwarding, response, &answer);
     else
-        code = error == PST_ERR_TIMED_OUT || error == PST_ERR_TRANSPORT || error == PST_ERR_CLOSED
+        code = error == LINK_ERR_TIMED_OUT || error == LINK_ERR_TRANSPORT || error == LINK_ERR_CLOSED
                    ? KAFKA_REQUEST_TIMED_OUT
                    : KAFKA_UNKNOWN_SERVER_ERROR;
-    if (error != PST_ERR_NONE) /* the controller may have made the change all the same */
+    if (error != LINK_ERR_NONE) /* the controller may have made the change all the same */
         LOG_WARN("api.forward.failed", "api=%s peer=%s user=\"%s\" reason=\"%s\"",
                  api_find(forwarding->api_key)->name, forwarding->call->peer,
                  audit_escape(forwarding->call->principal->name, &user), text);

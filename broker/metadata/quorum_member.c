@@ -150,12 +150,12 @@ static void fence_predecessor(struct member *member)
     send_heartbeat(member);
 }
 
-static void note_registration(struct peer_request *request, pst_err_t error, const char *text,
+static void note_registration(struct peer_request *request, link_err_t error, const char *text,
                               const void *response)
 {
     struct member *member = CONTAINER_OF(request, struct member, request);
     const struct broker_registration_response *answer = response;
-    int16_t code = error == PST_ERR_NONE ? answer->error_code : KAFKA_REQUEST_TIMED_OUT;
+    int16_t code = error == LINK_ERR_NONE ? answer->error_code : KAFKA_REQUEST_TIMED_OUT;
 
     member->is_asking = false;
     if (code == KAFKA_NONE) {
@@ -165,8 +165,8 @@ static void note_registration(struct peer_request *request, pst_err_t error, con
         arm_member(member, 0);
         return;
     }
-    snprintf(member->text, sizeof member->text, "%s", error == PST_ERR_NONE ? refusal_text(code) : text);
-    if (error == PST_ERR_CLOSED || error == PST_ERR_UNSUPPORTED || member->is_leaving ||
+    snprintf(member->text, sizeof member->text, "%s", error == LINK_ERR_NONE ? refusal_text(code) : text);
+    if (error == LINK_ERR_CLOSED || error == LINK_ERR_UNSUPPORTED || member->is_leaving ||
         !refusal_may_pass(code) || reactor_now_us(reactor_of(member)) + AGAIN_US > member->register_by_us) {
         end_registration(member, code, -1);
         if (member->is_leaving)
@@ -310,7 +310,7 @@ static bool must_leave(const struct member *member)
             now_us >= member->heard_us + LEAVING_SILENCE_US);
 }
 
-static void note_heartbeat(struct peer_request *request, pst_err_t error, const char *text,
+static void note_heartbeat(struct peer_request *request, link_err_t error, const char *text,
                            const void *response)
 {
     struct member *member = CONTAINER_OF(request, struct member, request);
@@ -322,13 +322,13 @@ static void note_heartbeat(struct peer_request *request, pst_err_t error, const 
         arm_member(member, 0);
         return;
     }
-    if (error == PST_ERR_NONE)
+    if (error == LINK_ERR_NONE)
         take_broker_heartbeat(member, response);
-    if (must_leave(member) || (error == PST_ERR_CLOSED && member->is_leaving)) {
+    if (must_leave(member) || (error == LINK_ERR_CLOSED && member->is_leaving)) {
         finish_leaving(member);
         return;
     }
-    if (error == PST_ERR_CLOSED)
+    if (error == LINK_ERR_CLOSED)
         return;
     if (member->offline_told < member->offline_count && !member->is_faulty &&
         reactor_now_us(reactor_of(member)) >= member->offline_tell_by_us) {

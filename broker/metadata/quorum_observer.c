@@ -199,17 +199,17 @@ static void refuse_node_id(struct observer *observer)
     observer->settings.on_fault(observer->settings.arg, text);
 }
 
-static void note_voters(struct peer_request *request, pst_err_t error, const char *text, const void *message)
+static void note_voters(struct peer_request *request, link_err_t error, const char *text, const void *message)
 {
     struct observer *observer = CONTAINER_OF(request, struct observer, request);
     const struct describe_quorum_response *response = message;
     const struct describe_quorum_response_partition_data *part = NULL;
 
-    if (error == PST_ERR_CLOSED)
+    if (error == LINK_ERR_CLOSED)
         return;
-    if (error == PST_ERR_NONE && response->topics_count == 1 && response->topics[0].partitions_count == 1)
+    if (error == LINK_ERR_NONE && response->topics_count == 1 && response->topics[0].partitions_count == 1)
         part = &response->topics[0].partitions[0];
-    if ((error != PST_ERR_NONE && error != PST_ERR_UNSUPPORTED) ||
+    if ((error != LINK_ERR_NONE && error != LINK_ERR_UNSUPPORTED) ||
         (part != NULL && part->error_code == KAFKA_NOT_LEADER_OR_FOLLOWER)) {
         quorum_tail_forget_leader(&observer->tail);
         try_next_controller(observer, part == NULL ? text : kafka_error_text(part->error_code));
@@ -262,20 +262,20 @@ snapshot_part_of(const struct fetch_snapshot_response *answer)
 }
 
 /* Whatever goes wrong: the answer to the next Fetch says what to do. */
-static void note_snapshot_part(struct peer_request *request, pst_err_t error, const char *text,
+static void note_snapshot_part(struct peer_request *request, link_err_t error, const char *text,
                                const void *response)
 {
     struct observer *observer = CONTAINER_OF(request, struct observer, request);
     const struct fetch_snapshot_response_partition_snapshot *part =
-        error == PST_ERR_NONE ? snapshot_part_of(response) : NULL;
+        error == LINK_ERR_NONE ? snapshot_part_of(response) : NULL;
     struct buf *content = &observer->content;
 
-    if (error == PST_ERR_CLOSED)
+    if (error == LINK_ERR_CLOSED)
         return;
     if (part == NULL || part->error_code != KAFKA_NONE || part->position != (int64_t)content->length ||
         part->unaligned_records.length == 0 || part->size > (int64_t)SNAPSHOT_MAX) {
         buf_free(content);
-        if (error != PST_ERR_NONE)
+        if (error != LINK_ERR_NONE)
             note_no_answer(observer, text);
         else
             ask_later(observer);
@@ -341,7 +341,7 @@ static void forget_copy(struct observer *observer)
     ask_for_records(observer);
 }
 
-static void note_records(struct peer_request *request, pst_err_t error, const char *text,
+static void note_records(struct peer_request *request, link_err_t error, const char *text,
                          const void *response)
 {
     struct observer *observer = CONTAINER_OF(request, struct observer, request);
@@ -349,13 +349,13 @@ static void note_records(struct peer_request *request, pst_err_t error, const ch
     enum tail_advice advice;
     struct list committed;
 
-    if (error == PST_ERR_CLOSED)
+    if (error == LINK_ERR_CLOSED)
         return;
-    if (error == PST_ERR_UNSUPPORTED) {
+    if (error == LINK_ERR_UNSUPPORTED) {
         skip_unusable_controller(observer, text);
         return;
     }
-    if (error != PST_ERR_NONE) {
+    if (error != LINK_ERR_NONE) {
         observer->unusable_count = 0;
         note_no_answer(observer, text);
         return;

@@ -99,7 +99,7 @@ static struct quorum_call *new_call(struct metadata *md, struct metadata_intent 
 }
 
 static void send_call(struct quorum_call *call, int16_t api_key, int16_t version, const void *body,
-                      void (*answered)(struct peer_request *request, pst_err_t error, const char *text,
+                      void (*answered)(struct peer_request *request, link_err_t error, const char *text,
                                        const void *response))
 {
     call->request = (struct peer_request){.api_key = api_key,
@@ -122,14 +122,14 @@ static void wait_for_image(struct quorum_call *call,
 
 /* ---- producer ids ---- */
 
-static void ids_allocated(struct peer_request *request, pst_err_t error, const char *text,
+static void ids_allocated(struct peer_request *request, link_err_t error, const char *text,
                           const void *response)
 {
     struct quorum_call *call = CONTAINER_OF(request, struct quorum_call, request);
     const struct allocate_producer_ids_response *answer = response;
 
     (void)text;
-    if (error != PST_ERR_NONE)
+    if (error != LINK_ERR_NONE)
         settle_call(call, KAFKA_REQUEST_TIMED_OUT, no_answer);
     else if (answer->error_code != KAFKA_NONE)
         settle_call(call, answer->error_code, kafka_error_text(answer->error_code));
@@ -183,14 +183,14 @@ static void take_created(struct quorum_call *call,
     }
 }
 
-static void topics_created(struct peer_request *request, pst_err_t error, const char *text,
+static void topics_created(struct peer_request *request, link_err_t error, const char *text,
                            const void *response)
 {
     struct quorum_call *call = CONTAINER_OF(request, struct quorum_call, request);
     const struct create_topics_response *answer = response;
 
     (void)text;
-    for (unsigned i = 0; i < call->of.create.count && error != PST_ERR_NONE; i++) {
+    for (unsigned i = 0; i < call->of.create.count && error != LINK_ERR_NONE; i++) {
         struct metadata_new_topic *topic = &call->of.create.topics[i];
 
         if (topic->error == KAFKA_NONE) {
@@ -198,10 +198,10 @@ static void topics_created(struct peer_request *request, pst_err_t error, const 
             topic->error_text = no_answer;
         }
     }
-    for (int32_t i = 0; error == PST_ERR_NONE && i < answer->topics_count; i++)
+    for (int32_t i = 0; error == LINK_ERR_NONE && i < answer->topics_count; i++)
         take_created(call, &answer->topics[i]);
-    settle_call(call, error == PST_ERR_NONE ? KAFKA_NONE : KAFKA_REQUEST_TIMED_OUT,
-                error == PST_ERR_NONE ? NULL : no_answer);
+    settle_call(call, error == LINK_ERR_NONE ? KAFKA_NONE : KAFKA_REQUEST_TIMED_OUT,
+                error == LINK_ERR_NONE ? NULL : no_answer);
 }
 
 /* CreateTopics has an error for each topic only. */
@@ -321,14 +321,14 @@ static int16_t assignment_error(const struct assign_replicas_to_dirs_response *r
     return response->error_code;
 }
 
-static void directories_assigned(struct peer_request *request, pst_err_t error, const char *text,
+static void directories_assigned(struct peer_request *request, link_err_t error, const char *text,
                                  const void *response)
 {
     struct quorum_call *call = CONTAINER_OF(request, struct quorum_call, request);
-    int16_t code = error == PST_ERR_NONE ? assignment_error(response) : KAFKA_REQUEST_TIMED_OUT;
+    int16_t code = error == LINK_ERR_NONE ? assignment_error(response) : KAFKA_REQUEST_TIMED_OUT;
 
     (void)text;
-    if (error != PST_ERR_NONE)
+    if (error != LINK_ERR_NONE)
         settle_call(call, code, no_answer);
     else
         settle_call(call, code, code == KAFKA_NONE ? NULL : kafka_error_text(code));

@@ -56,7 +56,7 @@ static void on_controller_timer(struct timer *timer)
     while ((request = find_due(peers, now_us)) != NULL) { /* what `answered` does may change the list */
         list_remove(&request->link);
         if (now_us >= request->deadline_us)
-            request->answered(request, PST_ERR_TIMED_OUT, "no active controller has answered in time", NULL);
+            request->answered(request, LINK_ERR_TIMED_OUT, "no active controller has answered in time", NULL);
         else
             ask_controller(peers, request);
     }
@@ -73,12 +73,12 @@ static bool is_misdirected(const struct peer_request *request, const void *respo
            KAFKA_NOT_CONTROLLER;
 }
 
-static void controller_call_ended(struct peer_request *request, pst_err_t error, const char *text,
+static void controller_call_ended(struct peer_request *request, link_err_t error, const char *text,
                                   const void *response)
 {
     int64_t now_us = reactor_now_us(&request->peers->reactor);
-    bool again = error == PST_ERR_TRANSPORT || error == PST_ERR_TIMED_OUT ||
-                 (error == PST_ERR_NONE && is_misdirected(request, response));
+    bool again = error == LINK_ERR_TRANSPORT || error == LINK_ERR_TIMED_OUT ||
+                 (error == LINK_ERR_NONE && is_misdirected(request, response));
 
     if (again && now_us < request->deadline_us && !request->peers->closed)
         wait_for_controller(request->peers, request, now_us + ASK_AGAIN_US);
@@ -91,7 +91,7 @@ static void ask_controller(struct peers *peers, struct peer_request *request)
     struct peer_line **line = &peers->controller.lines[request->controller_line];
 
     if (peers->closed) {
-        request->answered(request, PST_ERR_CLOSED, "closed", NULL);
+        request->answered(request, LINK_ERR_CLOSED, "closed", NULL);
         return;
     }
     if (*line == NULL && peers->controller.notice != NULL)
@@ -124,14 +124,14 @@ void peers_ask_controller(struct peers *peers, enum controller_line line, struct
 
 /* ---- what it serves ---- */
 
-static void note_versions(struct peer_request *request, pst_err_t error, const char *text,
+static void note_versions(struct peer_request *request, link_err_t error, const char *text,
                           const void *response)
 {
     struct peers *peers = CONTAINER_OF(request, struct peers, controller.versions_request);
 
     (void)text;
     peers->controller.asks_versions = false;
-    if (error != PST_ERR_NONE)
+    if (error != LINK_ERR_NONE)
         return;
     pthread_mutex_lock(&peers->lock);
     versions_read(&peers->controller_versions, response);
@@ -218,7 +218,7 @@ void peers_controller_close(struct peers *peers)
         struct peer_request *request = CONTAINER_OF(controller->waiting.next, struct peer_request, link);
 
         list_remove(&request->link);
-        request->answered(request, PST_ERR_CLOSED, "closed", NULL);
+        request->answered(request, LINK_ERR_CLOSED, "closed", NULL);
     }
     set_controller_timer(peers);
     for (unsigned i = 0; i < CONTROLLER_LINES; i++) {

@@ -34,13 +34,14 @@ static void refuse_controller(struct cluster_question *question, const char *why
     buf_printf(question->messages, "%s:%u: %s\n", question->address->host, question->address->port, why);
 }
 
-static void note_cluster(struct peer_request *request, pst_err_t error, const char *text, const void *message)
+static void note_cluster(struct peer_request *request, link_err_t error, const char *text,
+                         const void *message)
 {
     struct cluster_question *question = CONTAINER_OF(request, struct cluster_question, request);
     const struct describe_cluster_response *response = message;
 
-    if (error != PST_ERR_NONE) {
-        question->too_old_count += error == PST_ERR_UNSUPPORTED;
+    if (error != LINK_ERR_NONE) {
+        question->too_old_count += error == LINK_ERR_UNSUPPORTED;
         buf_printf(question->messages, "%s\n", text);
     } else if (response->error_code != KAFKA_NONE) {
         refuse_controller(question, kafka_error_text(response->error_code));
@@ -67,7 +68,7 @@ static void begin_question(void *arg)
     question->line =
         peer_line_new(question->peers, PEER_CONTROLLER, question->address->host, question->address->port);
     if (question->line == NULL) {
-        note_cluster(&question->request, PST_ERR_NO_MEMORY, "out of memory", NULL);
+        note_cluster(&question->request, LINK_ERR_NO_MEMORY, "out of memory", NULL);
         return;
     }
     peer_line_hush(question->line);

@@ -87,7 +87,7 @@ void peer_line_hush(struct peer_line *line)
 
 /* ---- the end ---- */
 
-void peer_line_close(struct peer_line *line, pst_err_t error, const char *text)
+void peer_line_close(struct peer_line *line, link_err_t error, const char *text)
 {
     line->closed = true;
     list_remove(&line->link);
@@ -104,7 +104,7 @@ void peer_line_close(struct peer_line *line, pst_err_t error, const char *text)
 void peer_lines_close(struct peers *peers)
 {
     while (!list_is_empty(&peers->lines))
-        peer_line_close(CONTAINER_OF(peers->lines.next, struct peer_line, link), PST_ERR_CLOSED, "closed");
+        peer_line_close(CONTAINER_OF(peers->lines.next, struct peer_line, link), LINK_ERR_CLOSED, "closed");
 }
 
 static void bury_line(struct mail *mail)
@@ -119,7 +119,7 @@ void peer_line_free(struct peer_line *line)
 {
     if (line == NULL)
         return;
-    peer_line_close(line, PST_ERR_CLOSED, "closed");
+    peer_line_close(line, LINK_ERR_CLOSED, "closed");
     line->burial.deliver = bury_line; /* later: we may be in the middle of what its channel has received */
     peers_post(line->peers, &line->burial);
 }
@@ -166,7 +166,7 @@ static void end_call_badly(struct line_call *call, const struct answer *answer)
     const char *release = unsupported_release(channel_metadata_version(call->line->channel));
     char text[REASON_BYTES];
 
-    if (answer->code == PST_ERR_UNSUPPORTED && release != NULL)
+    if (answer->code == LINK_ERR_UNSUPPORTED && release != NULL)
         snprintf(text, sizeof text, "%s: it runs Apache Kafka %s; upgrade it to a release from 3.9 to 4.4",
                  answer->text, release);
     else if (strncmp(answer->text, address, strlen(address)) == 0)
@@ -189,18 +189,18 @@ static void line_call_done(struct exchange *exchange, const struct answer *answe
     list_remove(&call->link);
     request->version = answer->version;
     request->frame = answer->frame;
-    if (answer->code != PST_ERR_NONE) {
+    if (answer->code != LINK_ERR_NONE) {
         end_call_badly(call, answer);
         return;
     }
     note_line_works(call->line);
     response = arena_alloc_zero(arena, message_struct_size(schema));
     if (response == NULL)
-        request->ended(request, PST_ERR_NO_MEMORY, "out of memory", NULL);
+        request->ended(request, LINK_ERR_NO_MEMORY, "out of memory", NULL);
     else if (message_decode(schema, answer->version, &reader, arena, response) != PST_OK)
-        request->ended(request, PST_ERR_BAD_RESPONSE, "the answer cannot be read", NULL);
+        request->ended(request, LINK_ERR_BAD_RESPONSE, "the answer cannot be read", NULL);
     else
-        request->ended(request, PST_ERR_NONE, "", response);
+        request->ended(request, LINK_ERR_NONE, "", response);
     arena_clear(arena);
 }
 
@@ -222,7 +222,7 @@ static void deliver_no_memory(struct mail *mail)
 {
     struct peer_request *request = CONTAINER_OF(mail, struct peer_request, mail);
 
-    request->ended(request, PST_ERR_NO_MEMORY, "out of memory", NULL);
+    request->ended(request, LINK_ERR_NO_MEMORY, "out of memory", NULL);
 }
 
 void peer_line_submit(struct peer_line *line, struct peer_request *request)
@@ -230,7 +230,7 @@ void peer_line_submit(struct peer_line *line, struct peer_request *request)
     struct line_call *call;
 
     if (line->closed) {
-        request->ended(request, PST_ERR_CLOSED, "closed", NULL);
+        request->ended(request, LINK_ERR_CLOSED, "closed", NULL);
         return;
     }
     call = malloc(sizeof *call);

@@ -45,7 +45,7 @@ static struct str broker_key(const int32_t *id)
     return str_of_bytes(id, sizeof *id);
 }
 
-static void free_broker(struct peer_broker *broker, pst_err_t error, const char *text)
+static void free_broker(struct peer_broker *broker, link_err_t error, const char *text)
 {
     for (unsigned i = 0; i < API_COUNT; i++) {
         if (broker->lines[i] != NULL)
@@ -98,7 +98,7 @@ static void deliver_broker(struct mail *mail)
         broker = find_or_add_broker(peers, notice->id);
     if (broker == NULL || notice->gone) {
         if (broker != NULL)
-            free_broker(broker, PST_ERR_TRANSPORT, "the broker has left the cluster");
+            free_broker(broker, LINK_ERR_TRANSPORT, "the broker has left the cluster");
         free(notice);
         return;
     }
@@ -136,19 +136,19 @@ static void deliver_broker_request(struct mail *mail)
     struct peer_line **line;
 
     if (peers->closed) {
-        request->answered(request, PST_ERR_CLOSED, "closed", NULL);
+        request->answered(request, LINK_ERR_CLOSED, "closed", NULL);
         return;
     }
     broker = hashmap_get(peers->brokers, broker_key(&request->broker_id));
     if (broker == NULL) {
-        request->answered(request, PST_ERR_TRANSPORT, "the broker is not in the cluster", NULL);
+        request->answered(request, LINK_ERR_TRANSPORT, "the broker is not in the cluster", NULL);
         return;
     }
     line = &broker->lines[request->api_key];
     if (*line == NULL)
         *line = peer_line_to(peers, broker->id);
     if (*line == NULL)
-        request->answered(request, PST_ERR_NO_MEMORY, "out of memory", NULL);
+        request->answered(request, LINK_ERR_NO_MEMORY, "out of memory", NULL);
     else
         peer_line_submit(*line, request);
 }
@@ -167,7 +167,7 @@ void peers_ask(struct peers *peers, int32_t broker_id, struct peer_request *requ
 
 /* Each line says itself what is wrong with it. */
 static void ignore_channel_trouble(struct channel_env *env, const char *address, int64_t failing_until_us,
-                                   pst_err_t code, const char *text)
+                                   link_err_t code, const char *text)
 {
     (void)env;
     (void)address;
@@ -253,7 +253,7 @@ static void close_peers(void *arg)
     peers_renewal_close(peers);
     peers_controller_close(peers);
     while (hashmap_next(peers->brokers, &cursor, &key, &broker))
-        free_broker(broker, PST_ERR_CLOSED, "closed");
+        free_broker(broker, LINK_ERR_CLOSED, "closed");
     peer_lines_close(peers);
 }
 

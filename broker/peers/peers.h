@@ -19,7 +19,7 @@ struct peers_settings {
 /* Connects nowhere yet.  PST_INVALID: a setting, which `messages` names; PST_NOMEM, PST_IO. */
 MUST_CHECK enum pst_status peers_start(const struct peers_settings *settings, struct peers **ret,
                                        struct buf *messages);
-/* All requests end with PST_ERR_CLOSED, then the thread ends.  What is asked later is answered with that at
+/* All requests end with LINK_ERR_CLOSED, then the thread ends.  What is asked later is answered with that at
  * once, on the thread that asks.  Any thread but its own; twice is fine. */
 void peers_stop(struct peers *peers);
 void peers_free(struct peers *peers); /* after stop, and after all lines were freed; NULL is fine */
@@ -35,14 +35,14 @@ enum controller_line { LINE_HEARTBEATS, LINE_PARTITIONS, LINE_FORWARDED, LINE_AU
 /* Embedded in a struct of its sender, which keeps it and `body` until `answered`. */
 struct peer_request {
     int16_t api_key;
-    int16_t version_min; /* the highest that both sides know is sent; none: PST_ERR_UNSUPPORTED */
+    int16_t version_min; /* the highest that both sides know is sent; none: LINK_ERR_UNSUPPORTED */
     int16_t version_max;
     const void *body; /* a struct of the API's request schema */
     int64_t timeout_ms;
     /* Thread: the peers'.  May free the request, or send it again.  error 0: `response` is a struct of the
      * response schema, good during the call with everything it points to; a reference to request->frame keeps
      * the bytes.  Else `text` says why, and names the address. */
-    void (*answered)(struct peer_request *request, pst_err_t error, const char *text, const void *response);
+    void (*answered)(struct peer_request *request, link_err_t error, const char *text, const void *response);
     /* For peers_ask_controller: the answer says that this is not the active controller.  NULL: its own
      * ErrorCode says so. */
     bool (*is_misdirected)(const void *response);
@@ -58,7 +58,7 @@ struct peer_request {
     int64_t again_us;
     int32_t broker_id;
     enum controller_line controller_line;
-    void (*ended)(struct peer_request *request, pst_err_t error, const char *text, const void *response);
+    void (*ended)(struct peer_request *request, link_err_t error, const char *text, const void *response);
 };
 
 /* ---- lines of one's own, for long polls and for what must not wait behind others ---- */
@@ -76,19 +76,19 @@ struct peer_line;
 struct peer_line *peer_line_new(struct peers *peers, enum peer_kind kind, const char *host, uint16_t port);
 /* To a broker, wherever it moves.  Thread: the peers'.  NULL: it has no address, or out of memory. */
 struct peer_line *peer_line_to(struct peers *peers, int32_t broker_id);
-/* Another address: what is under way to the old one ends with PST_ERR_TRANSPORT. */
+/* Another address: what is under way to the old one ends with LINK_ERR_TRANSPORT. */
 void peer_line_aim(struct peer_line *line, const char *host, uint16_t port);
 /* Requests are answered in this order.  One that gets no answer in time takes the connection with it, since
  * the answers of all others would have to come after its own. */
 void peer_line_send(struct peer_line *line, struct peer_request *request);
-/* Its requests end with PST_ERR_CLOSED.  Thread: the peers', or any after peers_stop.  NULL is fine. */
+/* Its requests end with LINK_ERR_CLOSED.  Thread: the peers', or any after peers_stop.  NULL is fine. */
 void peer_line_free(struct peer_line *line);
 
 /* ---- shared lines.  Any thread ---- */
 
 /* host NULL: the broker is gone. */
 void peers_set_broker(struct peers *peers, int32_t id, const char *host, uint16_t port);
-/* To a broker that is not known: PST_ERR_TRANSPORT. */
+/* To a broker that is not known: LINK_ERR_TRANSPORT. */
 void peers_ask(struct peers *peers, int32_t broker_id, struct peer_request *request);
 
 /* Who the active controller is, as the metadata's followers hear; host NULL: not known. */

@@ -99,13 +99,13 @@ void peer_line_submit(struct peer_line *line, struct peer_request *request);
 /* Whoever uses it tells what is wrong with it. */
 void peer_line_hush(struct peer_line *line);
 /* Its requests end with this error; of all other calls only peer_line_free does anything. */
-void peer_line_close(struct peer_line *line, pst_err_t error, const char *text);
+void peer_line_close(struct peer_line *line, link_err_t error, const char *text);
 void peer_lines_aim(struct peers *peers, const struct peer_notice *broker); /* those to this broker */
-void peer_lines_close(struct peers *peers); /* all there are, with PST_ERR_CLOSED */
+void peer_lines_close(struct peers *peers); /* all there are, with LINK_ERR_CLOSED */
 
 /* ---- controller.c ---- */
 
 void peers_controller_init(struct peers *peers);
-void peers_controller_close(struct peers *peers); /* requests end with PST_ERR_CLOSED */
+void peers_controller_close(struct peers *peers); /* requests end with LINK_ERR_CLOSED */
 
 #endif

@@ -652,7 +652,7 @@ static bool keep_ends(struct fetcher *fetcher, const struct list_offsets_respons
     return fetcher->fetched_count == (unsigned)fetcher->ends.topics_count;
 }
 
-static void leader_answered(struct peer_request *request, pst_err_t error, const char *text,
+static void leader_answered(struct peer_request *request, link_err_t error, const char *text,
                             const void *response)
 {
     struct fetcher *fetcher = CONTAINER_OF(request, struct fetcher, request);
@@ -660,7 +660,7 @@ static void leader_answered(struct peer_request *request, pst_err_t error, const
     (void)text; /* the peers log it */
     fetcher->fetched_count = 0;
     fetcher->has_lost_session = false;
-    if (error != PST_ERR_NONE)
+    if (error != LINK_ERR_NONE)
         fetcher->has_failed = true;
     else if (fetcher->question == RECORDS)
         fetcher->has_failed = !take_session(fetcher, response) || !keep_partitions(fetcher, response);

@@ -262,17 +262,17 @@ static bool is_to_pause(const struct isr_changes *changes)
     return false;
 }
 
-static void isr_answered(struct peer_request *request, pst_err_t error, const char *text, const void *answer)
+static void isr_answered(struct peer_request *request, link_err_t error, const char *text, const void *answer)
 {
     struct isr_changes *changes = CONTAINER_OF(request, struct isr_changes, request);
     const struct alter_partition_response *response = answer;
-    bool has_failed = error != PST_ERR_NONE || response->error_code != KAFKA_NONE;
+    bool has_failed = error != LINK_ERR_NONE || response->error_code != KAFKA_NONE;
 
     if (atomic_load(&changes->fetching->stopping))
         return;
     if (has_failed)
         LOG_WARN("replication.isr", "partitions=%u reason=\"%s\"", changes->count,
-                 error != PST_ERR_NONE ? text : kafka_error_name(response->error_code));
+                 error != LINK_ERR_NONE ? text : kafka_error_name(response->error_code));
     for (int32_t i = 0; !has_failed && i < response->topics_count; i++) {
         const struct alter_partition_response_topic_data *topic = &response->topics[i];
 

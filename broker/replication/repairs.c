@@ -374,7 +374,7 @@ static void run_repairs(struct worker_job *job)
 
 /* ---- the peers' thread ---- */
 
-static void source_responded(struct peer_request *request, pst_err_t error, const char *text,
+static void source_responded(struct peer_request *request, link_err_t error, const char *text,
                              const void *body)
 {
     struct repairs *repairs = CONTAINER_OF(request, struct repairs, request);
@@ -382,7 +382,7 @@ static void source_responded(struct peer_request *request, pst_err_t error, cons
 
     (void)text; /* the peers log it */
     repairs->refusal = "the other replica does not respond";
-    if (error == PST_ERR_NONE && response->responses_count == 1 &&
+    if (error == LINK_ERR_NONE && response->responses_count == 1 &&
         response->responses[0].partitions_count == 1) {
         const struct fetch_response_partition_data *data = response->responses[0].partitions;
 

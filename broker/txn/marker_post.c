@@ -118,7 +118,7 @@ static void end_parcel(struct parcel *parcel, const struct write_txn_markers_res
     free(parcel);
 }
 
-static void parcel_answered(struct peer_request *request, pst_err_t code, const char *text,
+static void parcel_answered(struct peer_request *request, link_err_t code, const char *text,
                             const void *response)
 {
     struct parcel *parcel = CONTAINER_OF(request, struct parcel, request);

@@ -317,7 +317,7 @@ static void go_on_with_line(struct txn_line *line, int16_t error)
 }
 
 /* Thread: the peers'. */
-static void questions_answered(struct peer_request *request, pst_err_t code, const char *text,
+static void questions_answered(struct peer_request *request, link_err_t code, const char *text,
                                const void *response)
 {
     struct txn_line *line = CONTAINER_OF(request, struct txn_line, request);
@@ -334,7 +334,7 @@ static void questions_answered(struct peer_request *request, pst_err_t code, con
                                                                          : answer->error_code;
     }
     answer_sent(line, answer, error);
-    go_on_with_line(line, code == PST_ERR_CLOSED ? error : KAFKA_NONE); /* then the broker stops */
+    go_on_with_line(line, code == LINK_ERR_CLOSED ? error : KAFKA_NONE); /* then the broker stops */
 }
 
 /* ---- who is asked ---- */

@@ -127,7 +127,7 @@ static int64_t next_failure_us(const struct channel *channel)
     return channel->not_before_us + took_us;
 }
 
-void channel_down(struct channel *channel, pst_err_t code, const char *why)
+void channel_down(struct channel *channel, link_err_t code, const char *why)
 {
     bool was_up = channel->state == CHANNEL_UP;
     char text[TROUBLE_TEXT_BYTES];
@@ -141,12 +141,12 @@ void channel_down(struct channel *channel, pst_err_t code, const char *why)
     if (was_up)
         channel->failures = 0;
     set_backoff(channel);
-    if (code != PST_ERR_CLOSED)
+    if (code != LINK_ERR_CLOSED)
         channel->env->on_trouble(channel->env, channel->address, was_up ? 0 : next_failure_us(channel), code,
                                  text);
     exchanges_move(&channel->sending, &channel->awaiting);
     exchanges_fail(&channel->awaiting, code, text);
-    if (!was_up || code == PST_ERR_CLOSED)
+    if (!was_up || code == LINK_ERR_CLOSED)
         exchanges_fail(&channel->waiting, code, text);
     else if (!list_is_empty(&channel->waiting))
         channel_open(channel);
@@ -177,10 +177,10 @@ static void connection_broke(struct channel *channel, int error)
     else
         snprintf(text, sizeof text, "%s", transport_trouble(&channel->transport));
     /* with TLS 1.3 it refuses our certificate after the handshake */
-    channel_down(channel, error == EPROTO && !channel->heard ? PST_ERR_TLS : PST_ERR_TRANSPORT, text);
+    channel_down(channel, error == EPROTO && !channel->heard ? LINK_ERR_TLS : LINK_ERR_TRANSPORT, text);
 }
 
-void channel_break(struct channel *channel, pst_err_t code, const char *why)
+void channel_break(struct channel *channel, link_err_t code, const char *why)
 {
     channel_down(channel, code, why);
 }
@@ -189,8 +189,8 @@ void channel_free(struct channel *channel)
 {
     if (channel == NULL)
         return;
-    channel_down(channel, PST_ERR_CLOSED, "closed");
-    exchanges_fail(&channel->waiting, PST_ERR_CLOSED, "closed");
+    channel_down(channel, LINK_ERR_CLOSED, "closed");
+    exchanges_fail(&channel->waiting, LINK_ERR_CLOSED, "closed");
     forget_lookup(channel);
     reactor_disarm(channel->env->reactor, &channel->timer);
     free(channel->staging);
@@ -203,7 +203,7 @@ void channel_aim(struct channel *channel, const char *host, uint16_t port)
 {
     if (channel->port == port && strcmp(channel->host, host) == 0)
         return;
-    channel_down(channel, PST_ERR_TRANSPORT, "another node is asked instead");
+    channel_down(channel, LINK_ERR_TRANSPORT, "another node is asked instead");
     channel_move(channel, host, port);
     channel->failures = 0;
     channel->not_before_us = 0;
@@ -276,15 +276,15 @@ static void on_channel_timer(struct timer *timer)
     stuck = exchanges_expire(&channel->sending, now_us, true);
     stuck |= exchanges_expire(&channel->awaiting, now_us, true);
     if (setting_up && (stuck || now_us >= channel->setup_by_us))
-        channel_down(channel, PST_ERR_TRANSPORT, describe_delay(channel->state));
+        channel_down(channel, LINK_ERR_TRANSPORT, describe_delay(channel->state));
     else if (stuck)
-        channel_down(channel, PST_ERR_TIMED_OUT,
+        channel_down(channel, LINK_ERR_TIMED_OUT,
                      settings_of(channel)->no_hints ? "no answer in time"
                                                     : "no answer within request.timeout.ms");
     else if (channel->state == CHANNEL_UP && list_is_empty(&channel->sending) &&
              list_is_empty(&channel->awaiting) && settings_of(channel)->idle_us >= 0 &&
              now_us >= channel->last_used_us + settings_of(channel)->idle_us)
-        channel_down(channel, PST_ERR_CLOSED, "idle");
+        channel_down(channel, LINK_ERR_CLOSED, "idle");
     else if (channel->state == CHANNEL_UP && now_us >= channel->signin_again_us)
         channel_sign_in_again(channel);
     if (channel->state == CHANNEL_DOWN && !list_is_empty(&channel->waiting))
@@ -296,17 +296,17 @@ static void on_channel_timer(struct timer *timer)
 
 /* ---- sending ---- */
 
-static pst_err_t code_of(enum pst_status status)
+static link_err_t code_of(enum pst_status status)
 {
     switch (status) {
     case PST_NOMEM:
-        return PST_ERR_NO_MEMORY;
+        return LINK_ERR_NO_MEMORY;
     case PST_UNSUPPORTED:
-        return PST_ERR_UNSUPPORTED;
+        return LINK_ERR_UNSUPPORTED;
     case PST_INVALID:
-        return PST_ERR_INVALID_ARGUMENT;
+        return LINK_ERR_INVALID_ARGUMENT;
     default:
-        return PST_ERR_SYSTEM;
+        return LINK_ERR_SYSTEM;
     }
 }
 
@@ -330,7 +330,7 @@ static void encode_waiting(struct channel *channel)
 
             snprintf(text, sizeof text, "%s does not serve %s in a version from %d to %d", channel->address,
                      api == NULL ? "this request" : api->name, exchange->version_min, exchange->version_max);
-            exchange_fail(exchange, PST_ERR_UNSUPPORTED, text);
+            exchange_fail(exchange, LINK_ERR_UNSUPPORTED, text);
             continue;
         }
         exchange->correlation_id = channel->next_correlation_id++ & INT32_MAX;
@@ -373,7 +373,7 @@ void channel_flush(struct channel *channel)
     }
     if (channel->state >= CHANNEL_NEGOTIATING &&
         reactor_watch(channel->env->reactor, &channel->watch, events) != PST_OK)
-        channel_down(channel, PST_ERR_TRANSPORT, "out of memory");
+        channel_down(channel, LINK_ERR_TRANSPORT, "out of memory");
 }
 
 void channel_submit(struct channel *channel, struct exchange *exchange)
@@ -411,13 +411,13 @@ static bool take_response(struct channel *channel, struct frame_ref *frame)
     int32_t correlation_id;
 
     if (list_is_empty(&channel->awaiting)) {
-        channel_down(channel, PST_ERR_BAD_RESPONSE, "sent an answer nobody waits for");
+        channel_down(channel, LINK_ERR_BAD_RESPONSE, "sent an answer nobody waits for");
         return false;
     }
     exchange = CONTAINER_OF(channel->awaiting.next, struct exchange, link);
     if (response_header_decode(exchange->api_key, exchange->version, &reader, &correlation_id) != PST_OK ||
         correlation_id != exchange->correlation_id) {
-        channel_down(channel, PST_ERR_BAD_RESPONSE, "answered out of order");
+        channel_down(channel, LINK_ERR_BAD_RESPONSE, "answered out of order");
         return false;
     }
     answer = (struct answer){.version = exchange->version, .text = "", .frame = frame, .reader = reader};
@@ -446,7 +446,7 @@ static bool parse_staging(struct channel *channel)
         struct frame_ref *frame;
 
         if (is_tls_alert(channel)) {
-            channel_down(channel, PST_ERR_TLS,
+            channel_down(channel, LINK_ERR_TLS,
                          settings_of(channel)->no_hints ? "speaks TLS on this port, and we do not"
                          : settings_of(channel)->account == NULL
                              ? "the broker speaks TLS on this port: set security.protocol=SSL"
@@ -454,14 +454,14 @@ static bool parse_staging(struct channel *channel)
             return false;
         }
         if (length < sizeof(int32_t) || length > RESPONSE_BYTES_MAX) {
-            channel_down(channel, PST_ERR_BAD_RESPONSE, "sent an answer of impossible length");
+            channel_down(channel, LINK_ERR_BAD_RESPONSE, "sent an answer of impossible length");
             return false;
         }
         if (have < length && length <= STAGING_BYTES - FRAME_PREFIX_BYTES)
             break;
         frame = frame_ref_new(length);
         if (frame == NULL) {
-            channel_down(channel, PST_ERR_TRANSPORT, "out of memory");
+            channel_down(channel, LINK_ERR_TRANSPORT, "out of memory");
             return false;
         }
         if (have < length) {

@@ -2,7 +2,7 @@
  * order and matches the answers.
  *
  * Thread: the reactor's.  A channel outlives its connections.  When one breaks, every exchange on it ends
- * with PST_ERR_TRANSPORT; the next submit connects again, after a pause.  A channel never sends an exchange
+ * with LINK_ERR_TRANSPORT; the next submit connects again, after a pause.  A channel never sends an exchange
  * twice. */
 #ifndef PENSTOCK_CLIENT_LINK_CHANNEL_H
 #define PENSTOCK_CLIENT_LINK_CHANNEL_H
@@ -37,12 +37,12 @@ struct channel_env {
     /* Makes the transport of a new connection; takes over the socket.  NULL: as the settings say. */
     struct transport (*transport)(struct channel_env *env, int fd);
     uint64_t random; /* state of a generator that spreads the pauses; not 0 */
-    /* A connection could not be made, or broke; text names the address and the reason.  PST_ERR_TLS,
-     * PST_ERR_AUTHENTICATION: trying again is of no use until settings change, here or there.
+    /* A connection could not be made, or broke; text names the address and the reason.  LINK_ERR_TLS,
+     * LINK_ERR_AUTHENTICATION: trying again is of no use until settings change, here or there.
      * failing_until_us: the next attempt, made as soon as the pause allows, will have ended by then if it
      * takes as long as this one; 0: the connection was up. */
-    void (*on_trouble)(struct channel_env *env, const char *address, int64_t failing_until_us, pst_err_t code,
-                       const char *text);
+    void (*on_trouble)(struct channel_env *env, const char *address, int64_t failing_until_us,
+                       link_err_t code, const char *text);
     /* A connection is up. */
     void (*on_up)(struct channel_env *env, const char *address);
 };
@@ -51,7 +51,7 @@ struct channel;
 
 /* The host is copied.  NULL: out of memory. */
 struct channel *channel_new(struct channel_env *env, const char *host, uint16_t port);
-/* Ends everything on it with PST_ERR_CLOSED. */
+/* Ends everything on it with LINK_ERR_CLOSED. */
 void channel_free(struct channel *channel);
 
 /* Takes the exchange. */
@@ -59,11 +59,11 @@ void channel_submit(struct channel *channel, struct exchange *exchange);
 /* Cancels an exchange without slices: release() follows, done() does not. */
 void channel_withdraw(struct channel *channel, struct exchange *exchange);
 /* Breaks the connection; its exchanges end with `code`. */
-void channel_break(struct channel *channel, pst_err_t code, const char *why);
+void channel_break(struct channel *channel, link_err_t code, const char *why);
 
 /* The next connection goes to this address.  Out of memory: to the old one. */
 void channel_move(struct channel *channel, const char *host, uint16_t port);
-/* So does this one, if it is another: what is under way ends with PST_ERR_TRANSPORT, and nothing waits for a
+/* So does this one, if it is another: what is under way ends with LINK_ERR_TRANSPORT, and nothing waits for a
  * pause that the old address has earned. */
 void channel_aim(struct channel *channel, const char *host, uint16_t port);
 

@@ -68,7 +68,7 @@ static inline const struct link_settings *settings_of(const struct channel *chan
 /* ---- channel.c ---- */
 
 /* Closes the connection and fails what was sent on it.  Waiting requests fail too if it never came up. */
-void channel_down(struct channel *channel, pst_err_t code, const char *why);
+void channel_down(struct channel *channel, link_err_t code, const char *why);
 void channel_close_socket(struct channel *channel);
 /* Encodes and sends what may be sent now. */
 void channel_flush(struct channel *channel);

@@ -65,11 +65,11 @@ static int64_t next_signin_us(struct channel *channel, int64_t lifetime_ms)
     return reactor_now_us(channel->env->reactor) + lifetime_ms * 10 * percent;
 }
 
-static void signin_ended(struct signin_line *line, pst_err_t code, const char *why, int64_t lifetime_ms)
+static void signin_ended(struct signin_line *line, link_err_t code, const char *why, int64_t lifetime_ms)
 {
     struct channel *channel = CONTAINER_OF(line, struct channel, signin_line);
 
-    if (code != PST_ERR_NONE) {
+    if (code != LINK_ERR_NONE) {
         channel_down(channel, code, why);
         return;
     }
@@ -90,7 +90,7 @@ static void sign_in(struct channel *channel)
     const struct api_range *handshakes = &channel->versions.apis[API_SASL_HANDSHAKE];
 
     if (handshakes->high < handshakes->low) {
-        channel_down(channel, PST_ERR_AUTHENTICATION, SIGNIN_NOT_WANTED);
+        channel_down(channel, LINK_ERR_AUTHENTICATION, SIGNIN_NOT_WANTED);
         return;
     }
     channel->state = channel->state == CHANNEL_UP ? CHANNEL_UP : CHANNEL_SIGNING_IN;
@@ -98,7 +98,7 @@ static void sign_in(struct channel *channel)
         .asides = channel->env->reactor->asides, .send = send_signin, .ended = signin_ended};
     channel->signin = signin_new(settings_of(channel)->account, &channel->signin_line);
     if (channel->signin == NULL)
-        channel_down(channel, PST_ERR_TRANSPORT, "out of memory");
+        channel_down(channel, LINK_ERR_TRANSPORT, "out of memory");
     else
         signin_begin(channel->signin);
 }
@@ -152,7 +152,7 @@ static void negotiated(struct exchange *exchange, const struct answer *answer)
     struct arena *arena;
     int16_t error;
 
-    if (answer->code != PST_ERR_NONE)
+    if (answer->code != LINK_ERR_NONE)
         return; /* the connection has ended, and channel_down did the rest */
     arena = arena_new(NEGOTIATION_ARENA);
     error = wire_left(&reader) < 2 ? -1 : (int16_t)load_be16(reader.at);
@@ -160,9 +160,9 @@ static void negotiated(struct exchange *exchange, const struct answer *answer)
         negotiate(channel, lower_version(channel, answer->version, reader, arena));
     } else if (arena == NULL || message_decode(&api_versions_response_schema, answer->version, &reader, arena,
                                                &response) != PST_OK) {
-        channel_down(channel, PST_ERR_BAD_RESPONSE, "its ApiVersions answer cannot be read");
+        channel_down(channel, LINK_ERR_BAD_RESPONSE, "its ApiVersions answer cannot be read");
     } else if (error != 0) {
-        channel_down(channel, PST_ERR_TRANSPORT, kafka_error_text(error));
+        channel_down(channel, LINK_ERR_TRANSPORT, kafka_error_text(error));
     } else {
         versions_read(&channel->versions, &response);
         if (settings_of(channel)->account == NULL)
@@ -184,7 +184,7 @@ static void negotiate(struct channel *channel, int16_t version)
     struct exchange *exchange;
 
     if (negotiation == NULL) {
-        channel_down(channel, PST_ERR_TRANSPORT, "out of memory");
+        channel_down(channel, LINK_ERR_TRANSPORT, "out of memory");
         return;
     }
     exchange = &negotiation->exchange;
@@ -210,7 +210,7 @@ static void begin_talk(struct channel *channel)
     if (reactor_watch(channel->env->reactor, &channel->watch, EPOLLIN) == PST_OK)
         negotiate(channel, API_VERSIONS_NEWEST);
     else
-        channel_down(channel, PST_ERR_TRANSPORT, "out of memory");
+        channel_down(channel, LINK_ERR_TRANSPORT, "out of memory");
 }
 
 static void on_secured(void *user, const struct transport *transport, int error, const char *why)
@@ -223,7 +223,7 @@ static void on_secured(void *user, const struct transport *transport, int error,
         channel->watch.fd = transport->fd;
         begin_talk(channel);
     } else {
-        channel_down(channel, error == EPROTO ? PST_ERR_TLS : PST_ERR_TRANSPORT, why);
+        channel_down(channel, error == EPROTO ? LINK_ERR_TLS : LINK_ERR_TRANSPORT, why);
     }
     channel_set_timer(channel);
 }
@@ -235,7 +235,7 @@ static void agree_on_keys(struct channel *channel)
     channel->watch.fd = -1;
     if (handshake_start(channel->env->reactor->asides, &channel->transport, on_secured, channel,
                         &channel->handshake) != PST_OK)
-        channel_down(channel, PST_ERR_TRANSPORT, "out of memory");
+        channel_down(channel, LINK_ERR_TRANSPORT, "out of memory");
 }
 
 /* ---- connecting ---- */
@@ -302,7 +302,7 @@ static void connect_next(struct channel *channel, int error)
         channel_close_socket(channel);
         error = ENOMEM;
     }
-    channel_down(channel, PST_ERR_TRANSPORT, strerror(error));
+    channel_down(channel, LINK_ERR_TRANSPORT, strerror(error));
 }
 
 void channel_connected(struct channel *channel)
@@ -345,7 +345,7 @@ static void on_resolved(struct resolution *resolution)
     if (channel->state == CHANNEL_RESOLVING && error == 0)
         connect_first(channel);
     else if (channel->state == CHANNEL_RESOLVING)
-        channel_down(channel, PST_ERR_TRANSPORT, gai_strerror(error));
+        channel_down(channel, LINK_ERR_TRANSPORT, gai_strerror(error));
     channel_set_timer(channel);
 }
 
@@ -374,5 +374,5 @@ void channel_open(struct channel *channel)
     else if (channel->resolution == NULL &&
              resolver_ask(channel->env->reactor->asides, channel->host, channel->port, on_resolved, channel,
                           &channel->resolution) != PST_OK)
-        channel_down(channel, PST_ERR_TRANSPORT, "out of memory");
+        channel_down(channel, LINK_ERR_TRANSPORT, "out of memory");
 }

@@ -27,7 +27,7 @@ void exchanges_move(struct list *from, struct list *to)
     }
 }
 
-void exchange_fail(struct exchange *exchange, pst_err_t code, const char *text)
+void exchange_fail(struct exchange *exchange, link_err_t code, const char *text)
 {
     struct answer answer = {.code = code, .text = text, .version = exchange->version};
 
@@ -36,7 +36,7 @@ void exchange_fail(struct exchange *exchange, pst_err_t code, const char *text)
     exchange_release(exchange);
 }
 
-void exchanges_fail(struct list *from, pst_err_t code, const char *text)
+void exchanges_fail(struct list *from, link_err_t code, const char *text)
 {
     struct answer answer = {.code = code, .text = text};
     struct list taken, told;
@@ -84,7 +84,7 @@ static struct exchange *find_late(const struct list *list, int64_t now_us)
 
 bool exchanges_expire(struct list *list, int64_t now_us, bool sent)
 {
-    static const struct answer answer = {.code = PST_ERR_TIMED_OUT, .text = "no answer in time"};
+    static const struct answer answer = {.code = LINK_ERR_TIMED_OUT, .text = "no answer in time"};
     struct exchange *late;
 
     LIST_FOR_EACH (link, list)

@@ -8,8 +8,8 @@
 #ifndef PENSTOCK_CLIENT_LINK_EXCHANGE_H
 #define PENSTOCK_CLIENT_LINK_EXCHANGE_H
 
-#include "client/include/penstock/penstock.h" /* for pst_err_t */
 #include "client/link/frame_ref.h"
+#include "client/link/link_error.h"
 #include "common/buf.h"
 #include "common/list.h"
 #include "protocol/wire.h"
@@ -19,7 +19,7 @@
 struct exchange;
 
 struct answer {
-    pst_err_t code;          /* 0: success, and reader is at the body */
+    link_err_t code;         /* 0: success, and reader is at the body */
     const char *text;        /* of the error; valid during the call */
     int16_t version;         /* of request and answer */
     struct frame_ref *frame; /* take a reference to keep bytes of the answer */
@@ -40,7 +40,7 @@ struct exchange {
     int16_t version_max;
     int16_t version; /* set when encoded */
     int32_t correlation_id;
-    int64_t deadline_us;  /* monotonic; from then on it fails with PST_ERR_TIMED_OUT */
+    int64_t deadline_us;  /* monotonic; from then on it fails with LINK_ERR_TIMED_OUT */
     int64_t answer_by_us; /* set when sent: later, the connection is closed */
     bool one_way;         /* no answer will come (acks=0): done() when written */
     bool ends_line;       /* the connection is closed when the deadline has passed without an answer */
@@ -65,9 +65,9 @@ void exchange_settle(struct exchange *exchange, const struct answer *answer);
 /* Takes it out of its list and calls release(). */
 void exchange_release(struct exchange *exchange);
 /* Calls both, with an error. */
-void exchange_fail(struct exchange *exchange, pst_err_t code, const char *text);
+void exchange_fail(struct exchange *exchange, link_err_t code, const char *text);
 /* Calls done() for all of them, then release(). */
-void exchanges_fail(struct list *from, pst_err_t code, const char *text);
+void exchanges_fail(struct list *from, link_err_t code, const char *text);
 /* Appends all of `from` to `to`. */
 void exchanges_move(struct list *from, struct list *to);
 

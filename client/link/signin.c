@@ -71,7 +71,7 @@ void signin_forget(struct signin *signin)
     drop_signin(signin);
 }
 
-static void signin_end(struct signin *signin, pst_err_t code, const char *why)
+static void signin_end(struct signin *signin, link_err_t code, const char *why)
 {
     struct signin_line *line = signin->line;
 
@@ -123,7 +123,7 @@ static void send_message(struct signin *signin)
     struct signin_message *message = calloc(1, sizeof *message);
 
     if (message == NULL) {
-        signin_end(signin, PST_ERR_TRANSPORT, "out of memory");
+        signin_end(signin, LINK_ERR_TRANSPORT, "out of memory");
         return;
     }
     atomic_fetch_add(&signin->holders, 1);
@@ -156,9 +156,9 @@ static void give_up(struct signin *signin, enum pst_status status)
     snprintf(text, sizeof text, "%s: %.*s", signin->account->mechanism->name,
              STR_FORMAT(reason.length > 0 ? reason : str_of(pst_status_text(status))));
     signin_end(signin,
-               final                   ? PST_ERR_AUTHENTICATION
-               : status == PST_INVALID ? PST_ERR_BAD_RESPONSE
-                                       : PST_ERR_TRANSPORT,
+               final                   ? LINK_ERR_AUTHENTICATION
+               : status == PST_INVALID ? LINK_ERR_BAD_RESPONSE
+                                       : LINK_ERR_TRANSPORT,
                text);
 }
 
@@ -181,7 +181,7 @@ static void speak(struct signin *signin)
     if (status != PST_OK)
         give_up(signin, status);
     else if (signin->message.length == 0)
-        signin_end(signin, PST_ERR_NONE, "");
+        signin_end(signin, LINK_ERR_NONE, "");
     else
         send_message(signin);
 }
@@ -235,19 +235,19 @@ static void introduced(struct exchange *exchange, const struct answer *answer)
     char text[TEXT_BYTES];
     struct arena *arena;
 
-    if (answer->code != PST_ERR_NONE || signin->line == NULL)
+    if (answer->code != LINK_ERR_NONE || signin->line == NULL)
         return; /* the connection has ended, and its owner knows */
     arena = arena_new(MESSAGE_BYTES_MAX);
     if (arena == NULL || message_decode(&sasl_handshake_response_schema, answer->version, &reader, arena,
                                         &response) != PST_OK) {
-        signin_end(signin, PST_ERR_BAD_RESPONSE, "its SaslHandshake answer cannot be read");
+        signin_end(signin, LINK_ERR_BAD_RESPONSE, "its SaslHandshake answer cannot be read");
     } else if (response.error_code == KAFKA_UNSUPPORTED_SASL_MECHANISM) {
         explain_mechanisms(signin, &response, text);
-        signin_end(signin, PST_ERR_AUTHENTICATION, text);
+        signin_end(signin, LINK_ERR_AUTHENTICATION, text);
     } else if (response.error_code == KAFKA_ILLEGAL_SASL_STATE) {
-        signin_end(signin, PST_ERR_AUTHENTICATION, SIGNIN_NOT_WANTED);
+        signin_end(signin, LINK_ERR_AUTHENTICATION, SIGNIN_NOT_WANTED);
     } else if (response.error_code != 0) {
-        signin_end(signin, PST_ERR_AUTHENTICATION, kafka_error_text(response.error_code));
+        signin_end(signin, LINK_ERR_AUTHENTICATION, kafka_error_text(response.error_code));
     } else {
         signin->introduced = true;
         send_message(signin);
@@ -272,18 +272,18 @@ static void answered(struct exchange *exchange, const struct answer *answer)
     char text[TEXT_BYTES];
     struct arena *arena;
 
-    if (answer->code != PST_ERR_NONE || signin->line == NULL)
+    if (answer->code != LINK_ERR_NONE || signin->line == NULL)
         return;
     arena = arena_new(MESSAGE_BYTES_MAX);
     if (arena == NULL || message_decode(&sasl_authenticate_response_schema, answer->version, &reader, arena,
                                         &response) != PST_OK) {
-        signin_end(signin, PST_ERR_BAD_RESPONSE, "its SaslAuthenticate answer cannot be read");
+        signin_end(signin, LINK_ERR_BAD_RESPONSE, "its SaslAuthenticate answer cannot be read");
     } else if (response.error_code != 0) {
         explain_refusal(signin,
                         response.error_message.length > 0 ? response.error_message
                                                           : str_of(kafka_error_text(response.error_code)),
                         text);
-        signin_end(signin, PST_ERR_AUTHENTICATION, text);
+        signin_end(signin, LINK_ERR_AUTHENTICATION, text);
     } else {
         signin->lifetime_ms = response.session_lifetime_ms;
         buf_reset(&signin->heard);

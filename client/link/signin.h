@@ -49,7 +49,7 @@ struct signin_line {
     /* Sends this before all other requests, which wait from the first one on until the login has ended. */
     void (*send)(struct signin_line *line, struct exchange *exchange);
     /* Called once, last.  0: we are in, and have to log in again within lifetime_ms (0: never). */
-    void (*ended)(struct signin_line *line, pst_err_t code, const char *why, int64_t lifetime_ms);
+    void (*ended)(struct signin_line *line, link_err_t code, const char *why, int64_t lifetime_ms);
 };
 
 /* NULL: out of memory. */

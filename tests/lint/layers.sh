@@ -15,7 +15,7 @@ forbid() {
 }
 forbid common '(protocol|broker|client|msg|tests)/'
 forbid protocol '(broker|client|tests)/'
-forbid client/link '(broker|tests|client/(group|cli))/|client/[a-z_]*\.h' # of the library the public header alone: its error codes
+forbid client/link '(broker|tests|client/(group|cli|include))/|client/[a-z_]*\.h'
 forbid client '(broker|tests)/' 1
 forbid client/cli '(tests|broker/(api|topic|coordinator|group|txn))/|broker/net/([^p]|p[^e])' # it reads files, judges permissions and writes a peer's address as the daemon does
 forbid broker 'tests/|client/([a-z_]*\.h|(group|cli|include)/)'

@@ -555,11 +555,11 @@ struct foreign_beat {
     sem_t answered;
 };
 
-static void note_foreign_beat(struct peer_request *request, pst_err_t error, const char *text,
+static void note_foreign_beat(struct peer_request *request, link_err_t error, const char *text,
                               const void *response)
 {
     (void)text;
-    assert_int_equal(error, PST_ERR_NONE);
+    assert_int_equal(error, LINK_ERR_NONE);
     assert_int_equal(((const struct broker_heartbeat_response *)response)->error_code, KAFKA_NONE);
     sem_post(&CONTAINER_OF(request, struct foreign_beat, request)->answered);
 }

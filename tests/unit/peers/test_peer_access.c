@@ -105,22 +105,22 @@ static int close_visitor(void **state)
 struct greeting {
     struct peer_request request;
     struct metadata_request body;
-    pst_err_t error;
+    link_err_t error;
     sem_t ended;
 };
 
-static void note_greeting(struct peer_request *request, pst_err_t error, const char *text,
+static void note_greeting(struct peer_request *request, link_err_t error, const char *text,
                           const void *response)
 {
     struct greeting *greeting = CONTAINER_OF(request, struct greeting, request);
 
     (void)text;
-    assert_true((response != NULL) == (error == PST_ERR_NONE));
+    assert_true((response != NULL) == (error == LINK_ERR_NONE));
     greeting->error = error;
     sem_post(&greeting->ended);
 }
 
-static pst_err_t ask_node(struct peers *peers, uint16_t port)
+static link_err_t ask_node(struct peers *peers, uint16_t port)
 {
     struct greeting greeting = {.request = {.api_key = API_METADATA,
                                             .version_max = 13,
@@ -142,11 +142,11 @@ static void renew_access_now(void *arg)
     peers_renew_access(arg);
 }
 
-static pst_err_t visit_node(struct visitor *visitor, uint16_t port)
+static link_err_t visit_node(struct visitor *visitor, uint16_t port)
 {
     struct peers_settings settings = {.clock = &real_clock, .options = &visitor->options};
     struct peers *peers;
-    pst_err_t error;
+    link_err_t error;
 
     assert_int_equal(peers_start(&settings, &peers, &visitor->messages), PST_OK);
     error = ask_node(peers, port);
@@ -158,19 +158,19 @@ static pst_err_t visit_node(struct visitor *visitor, uint16_t port)
 static void a_listener_for_brokers_takes_us_by_name_and_password(void **state)
 {
     set_login(*state, "node", "secret");
-    assert_int_equal(visit_node(*state, guarded.port), PST_ERR_NONE);
+    assert_int_equal(visit_node(*state, guarded.port), LINK_ERR_NONE);
     assert_int_equal(guarded.logins, 1);
     set_login(*state, "node", "guessed");
-    assert_int_equal(visit_node(*state, guarded.port), PST_ERR_AUTHENTICATION);
+    assert_int_equal(visit_node(*state, guarded.port), LINK_ERR_AUTHENTICATION);
 }
 
 static void the_certificate_must_be_for_the_host(void **state)
 {
     set_login(*state, "node", "secret");
-    assert_int_equal(visit_node(*state, stranger.port), PST_ERR_TLS);
+    assert_int_equal(visit_node(*state, stranger.port), LINK_ERR_TLS);
     assert_int_equal(stranger.logins, 0);
     set(*state, "ssl.endpoint.identification.algorithm", "");
-    assert_int_equal(visit_node(*state, stranger.port), PST_ERR_NONE);
+    assert_int_equal(visit_node(*state, stranger.port), LINK_ERR_NONE);
 }
 
 static void write_trusted(const char *path, const struct made_certificate *trusted)
@@ -200,10 +200,10 @@ static void renewed_certificates_count_for_the_next_connection(void **state)
     set(visitor, "listener.name.nodes.ssl.truststore.location", path);
     set_login(visitor, "node", "secret");
     assert_int_equal(peers_start(&settings, &peers, &visitor->messages), PST_OK);
-    assert_int_equal(ask_node(peers, guarded.port), PST_ERR_TLS);
+    assert_int_equal(ask_node(peers, guarded.port), LINK_ERR_TLS);
     write_trusted(path, &authority);
     reactor_run(peers_reactor(peers), renew_access_now, peers);
-    while (ask_node(peers, guarded.port) != PST_ERR_NONE) /* the files are read aside */
+    while (ask_node(peers, guarded.port) != LINK_ERR_NONE) /* the files are read aside */
         usleep(1000);
     peers_stop(peers);
     peers_free(peers);

@@ -102,18 +102,18 @@ struct inquiry {
     struct peer_request request;
     struct allocate_producer_ids_request ids;
     sem_t ended;
-    pst_err_t error;
+    link_err_t error;
     int64_t by; /* the number of the node that has answered */
 };
 
-static void note_inquiry(struct peer_request *request, pst_err_t error, const char *text,
+static void note_inquiry(struct peer_request *request, link_err_t error, const char *text,
                          const void *response)
 {
     struct inquiry *inquiry = CONTAINER_OF(request, struct inquiry, request);
 
     assert_non_null(text);
     inquiry->error = error;
-    if (error == PST_ERR_NONE)
+    if (error == LINK_ERR_NONE)
         inquiry->by = ((const struct allocate_producer_ids_response *)response)->producer_id_start;
     sem_post(&inquiry->ended);
 }
@@ -149,16 +149,16 @@ static void a_broker_is_asked_where_it_was_last_heard_of(void **state)
     struct inquiry inquiry;
 
     ask_broker(stage, 7, PATIENCE_MS, &inquiry);
-    assert_int_equal(inquiry.error, PST_ERR_TRANSPORT);
+    assert_int_equal(inquiry.error, LINK_ERR_TRANSPORT);
     for (int i = 0; i < 2; i++) {
         peers_set_broker(stage->peers, 7, "127.0.0.1", stage->nodes[i].fake.port);
         ask_broker(stage, 7, PATIENCE_MS, &inquiry);
-        assert_int_equal(inquiry.error, PST_ERR_NONE);
+        assert_int_equal(inquiry.error, LINK_ERR_NONE);
         assert_int_equal(inquiry.by, i);
     }
     peers_set_broker(stage->peers, 7, NULL, 0);
     ask_broker(stage, 7, PATIENCE_MS, &inquiry);
-    assert_int_equal(inquiry.error, PST_ERR_TRANSPORT);
+    assert_int_equal(inquiry.error, LINK_ERR_TRANSPORT);
 }
 
 static void a_broker_that_leaves_ends_what_it_was_asked(void **state)
@@ -174,7 +174,7 @@ static void a_broker_that_leaves_ends_what_it_was_asked(void **state)
         usleep(1000);
     peers_set_broker(stage->peers, 7, NULL, 0);
     await(&inquiry);
-    assert_int_equal(inquiry.error, PST_ERR_TRANSPORT);
+    assert_int_equal(inquiry.error, LINK_ERR_TRANSPORT);
 }
 
 static void without_an_answer_in_time_the_connection_goes_too(void **state)
@@ -185,10 +185,10 @@ static void without_an_answer_in_time_the_connection_goes_too(void **state)
     stage->nodes[0].silent = true;
     peers_set_broker(stage->peers, 7, "127.0.0.1", stage->nodes[0].fake.port);
     ask_broker(stage, 7, 200, &inquiry);
-    assert_int_equal(inquiry.error, PST_ERR_TIMED_OUT);
+    assert_int_equal(inquiry.error, LINK_ERR_TIMED_OUT);
     stage->nodes[0].silent = false;
     ask_broker(stage, 7, PATIENCE_MS, &inquiry);
-    assert_int_equal(inquiry.error, PST_ERR_NONE);
+    assert_int_equal(inquiry.error, LINK_ERR_NONE);
     assert_int_equal(stage->nodes[0].fake.accepted, 2);
 }
 
@@ -200,7 +200,7 @@ static void requests_wait_until_a_controller_is_known(void **state)
     prepare(&first, 50);
     peers_ask_controller(stage->peers, LINE_OTHERS, &first.request);
     await(&first);
-    assert_int_equal(first.error, PST_ERR_TIMED_OUT);
+    assert_int_equal(first.error, LINK_ERR_TIMED_OUT);
 
     prepare(&first, PATIENCE_MS);
     prepare(&second, PATIENCE_MS);
@@ -266,13 +266,13 @@ struct private_line {
     sem_t ended;
 };
 
-static void end_private_line(struct peer_request *request, pst_err_t error, const char *text,
+static void end_private_line(struct peer_request *request, link_err_t error, const char *text,
                              const void *response)
 {
     struct private_line *mine = CONTAINER_OF(request, struct private_line, request);
 
     (void)text;
-    assert_int_equal(error, PST_ERR_NONE);
+    assert_int_equal(error, LINK_ERR_NONE);
     assert_true(str_equal_text(((const struct describe_cluster_response *)response)->cluster_id, CLUSTER));
     if (++mine->answers == 1) {
         peer_line_send(mine->line, request);
@@ -354,10 +354,10 @@ static void everything_ends_with_the_peers(void **state)
     peers_stop(stage->peers);
     await(&broker);
     await(&controller);
-    assert_int_equal(broker.error, PST_ERR_CLOSED);
-    assert_int_equal(controller.error, PST_ERR_CLOSED);
+    assert_int_equal(broker.error, LINK_ERR_CLOSED);
+    assert_int_equal(controller.error, LINK_ERR_CLOSED);
     ask_broker(stage, 7, PATIENCE_MS, &late);
-    assert_int_equal(late.error, PST_ERR_CLOSED);
+    assert_int_equal(late.error, LINK_ERR_CLOSED);
 }
 
 int main(void)

@@ -196,7 +196,7 @@ static void wait_ms(struct stage *stage, int64_t ms)
     }
 }
 
-static void answer_on(struct stage *stage, struct peer_line *line, pst_err_t error, const void *response)
+static void answer_on(struct stage *stage, struct peer_line *line, link_err_t error, const void *response)
 {
     struct peer_request *request = line->asked;
     struct frame_ref *frame = frame_ref_new(16);
@@ -209,7 +209,7 @@ static void answer_on(struct stage *stage, struct peer_line *line, pst_err_t err
     run_jobs(stage);
 }
 
-static void answer(struct stage *stage, pst_err_t error, const void *response)
+static void answer(struct stage *stage, link_err_t error, const void *response)
 {
     answer_on(stage, &lines[0], error, response);
 }
@@ -249,7 +249,7 @@ static void answer_fetch_of(struct stage *stage, struct peer_line *line, int32_t
                                       .responses = &topic,
                                       .responses_count = whole == KAFKA_NONE};
 
-    answer_on(stage, line, PST_ERR_NONE, &response);
+    answer_on(stage, line, LINK_ERR_NONE, &response);
 }
 
 static void answer_fetch(struct stage *stage, int16_t whole, int32_t session_id, int16_t error)
@@ -265,7 +265,7 @@ static void answer_end(struct stage *stage, int64_t offset, bool stray)
         .name = STR_LITERAL("t"), .partitions = parts, .partitions_count = stray ? 2 : 1};
     struct list_offsets_response response = {.topics = &topic, .topics_count = 1};
 
-    answer(stage, PST_ERR_NONE, &response);
+    answer(stage, LINK_ERR_NONE, &response);
 }
 
 /* ---- tests ---- */
@@ -334,7 +334,7 @@ static void a_session_that_was_given_up_ends_with_the_next(void **state)
     struct stage *stage = *state;
 
     answer_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE);
-    answer(stage, PST_ERR_TRANSPORT, NULL);
+    answer(stage, LINK_ERR_TRANSPORT, NULL);
     assert_null(lines[0].asked);
     wait_ms(stage, PAUSE_MAX_MS);
     assert_int_equal(fetch_asked()->session_id, 40);
@@ -349,7 +349,7 @@ static void a_role_that_is_put_off_is_asked_for_again(void **state)
 {
     struct stage *stage = *state;
 
-    answer(stage, PST_ERR_TRANSPORT, NULL);
+    answer(stage, LINK_ERR_TRANSPORT, NULL);
     position.put_off = true;
     wait_ms(stage, PAUSE_MAX_MS);
     assert_null(lines[0].asked);
@@ -421,7 +421,7 @@ static void send_records(struct stage *stage, int32_t session_id, int64_t high_w
     struct fetch_response response = {.session_id = session_id, .responses = &topic, .responses_count = 1};
 
     position.offset++;
-    answer(stage, PST_ERR_NONE, &response);
+    answer(stage, LINK_ERR_NONE, &response);
 }
 
 static void only_a_lagging_replica_is_throttled(void **state)

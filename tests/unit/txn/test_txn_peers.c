@@ -166,7 +166,7 @@ static void a_broker_gets_all_markers_of_a_turn_at_once(void **state)
     assert_int_equal(told[3].error, 3);
     assert_int_equal(told[4].answers, 1);
     assert_int_equal(told[2].answers, 0);
-    sent[0].request->answered(sent[0].request, PST_ERR_TRANSPORT, "gone", NULL);
+    sent[0].request->answered(sent[0].request, LINK_ERR_TRANSPORT, "gone", NULL);
     assert_int_equal(told[2].error, KAFKA_NETWORK_EXCEPTION);
 }
 
@@ -326,7 +326,7 @@ static void a_coordinator_is_asked_once_at_a_time(void **state)
     answer_questions(sent[1].request);
     assert_int_equal(second.answers + third.answers, 2);
     assert_int_equal(sent_count, 3);
-    sent[2].request->answered(sent[2].request, PST_ERR_TRANSPORT, "gone", NULL);
+    sent[2].request->answered(sent[2].request, LINK_ERR_TRANSPORT, "gone", NULL);
     assert_int_equal(again.error, KAFKA_NETWORK_EXCEPTION);
     assert_int_equal(sent_count, 3);
     close_office(&office);
@@ -341,7 +341,7 @@ static void questions_end_with_the_broker(void **state)
     open_office(&office);
     ask(&office, &first, "a", 10);
     ask(&office, &second, "b", 11);
-    sent[0].request->answered(sent[0].request, PST_ERR_CLOSED, "stopping", NULL);
+    sent[0].request->answered(sent[0].request, LINK_ERR_CLOSED, "stopping", NULL);
     assert_int_equal(first.error, KAFKA_NETWORK_EXCEPTION);
     assert_int_equal(second.error, KAFKA_NETWORK_EXCEPTION);
     assert_int_equal(sent_count, 1);

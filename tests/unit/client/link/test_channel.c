@@ -173,7 +173,7 @@ static struct transport hoard_begin(struct channel_env *env, int fd)
 struct question {
     struct exchange exchange;
     struct channel *channel;
-    pst_err_t code;
+    link_err_t code;
     int16_t version;
     struct frame_ref *frame;
     struct wire_reader body;
@@ -229,7 +229,7 @@ static void ask(struct reactor *reactor, struct channel *channel, int16_t versio
 }
 
 static void ignore_trouble(struct channel_env *env, const char *address, int64_t failing_until_us,
-                           pst_err_t code, const char *text)
+                           link_err_t code, const char *text)
 {
     (void)env;
     (void)address;
@@ -277,7 +277,7 @@ static void converse(struct transport (*transport)(struct channel_env *env, int 
     assert_non_null(channel);
 
     ask(&reactor, channel, 0, &question);
-    assert_int_equal(question.code, PST_ERR_NONE);
+    assert_int_equal(question.code, LINK_ERR_NONE);
     assert_int_equal(question.version, 3); /* the highest that both know */
     assert_int_equal(wire_left(&question.body), BODY_BYTES);
     for (unsigned i = 0; i < BODY_BYTES; i++)
@@ -286,7 +286,7 @@ static void converse(struct transport (*transport)(struct channel_env *env, int 
     assert_unpaced(socket_fd);
 
     ask(&reactor, channel, 4, &question);
-    assert_int_equal(question.code, PST_ERR_UNSUPPORTED);
+    assert_int_equal(question.code, LINK_ERR_UNSUPPORTED);
 
     reactor_stop(&reactor);
     channel_free(channel);

@@ -20,9 +20,9 @@ static struct asked {
 /* Whoever hears of a failure asks something else, and the connection fails at once: the others end, too. */
 static void ask_in_vain(struct exchange *exchange, const struct answer *answer)
 {
-    assert_int_equal(answer->code, PST_ERR_TIMED_OUT);
+    assert_int_equal(answer->code, LINK_ERR_TIMED_OUT);
     CONTAINER_OF(exchange, struct asked, exchange)->done++;
-    exchanges_fail(&waiting, PST_ERR_TIMED_OUT, "connection refused");
+    exchanges_fail(&waiting, LINK_ERR_TIMED_OUT, "connection refused");
 }
 
 static void release(struct exchange *exchange)
@@ -62,7 +62,7 @@ static void a_late_request_ends_once_whatever_its_owner_does(void **state)
 static void a_failed_request_ends_once_whatever_its_owner_does(void **state)
 {
     (void)state;
-    exchange_fail(&asked[1].exchange, PST_ERR_TIMED_OUT, "");
+    exchange_fail(&asked[1].exchange, LINK_ERR_TIMED_OUT, "");
     assert_ended_once();
 }
 
@@ -79,7 +79,7 @@ static void all_that_was_on_a_connection_is_told_before_any_of_it_is_released(vo
     (void)state;
     for (unsigned i = 0; i < COUNT; i++)
         asked[i].exchange.release = find_all_told;
-    exchanges_fail(&waiting, PST_ERR_TIMED_OUT, "");
+    exchanges_fail(&waiting, LINK_ERR_TIMED_OUT, "");
     assert_ended_once();
 }
 
