@@ -47,7 +47,7 @@ static bool is_json_literal(struct str word)
 }
 
 /* Skips white space.  '\0': the line has ended. */
-static char next_character(struct json_reader *reader)
+static char peek_json(struct json_reader *reader)
 {
     while (reader->at < reader->end && json_record_is_blank(reader->at, 1))
         reader->at++;
@@ -56,7 +56,7 @@ static char next_character(struct json_reader *reader)
 
 static bool check_json_value(struct json_reader *reader, unsigned depth)
 {
-    char first = next_character(reader);
+    char first = peek_json(reader);
     const char *start = reader->at;
     struct str name;
 
@@ -78,7 +78,7 @@ static bool check_json_value(struct json_reader *reader, unsigned depth)
 static bool read_any(struct record_parser *parser, struct str *ret)
 {
     struct json_reader *reader = &parser->reader, check;
-    char first = next_character(reader);
+    char first = peek_json(reader);
     size_t offset = (size_t)(reader->at - parser->line.at);
 
     if (first == '"' || first == 'n')
@@ -120,7 +120,7 @@ static bool read_headers(struct record_parser *parser, bool in_base64)
 {
     bool (*read)(struct record_parser * parser, struct str * ret) = in_base64 ? read_base64 : read_any;
     struct json_reader *reader = &parser->reader;
-    bool is_object = !in_base64 && next_character(reader) == '{';
+    bool is_object = !in_base64 && peek_json(reader) == '{';
     bool counts = in_base64 || (parser->seen & FIELD_HEADER_BYTES) == 0;
 
     if (json_take_null(reader))
