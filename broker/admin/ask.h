@@ -1,5 +1,6 @@
 /* What the console does for its user is what any Kafka client would do: it sends the request, as that user,
- * to the broker it is part of.  So permissions, checks and quotas are those of clients, in one place.
+ * to the broker it is part of.  So permissions and checks are those of clients, in one place.  The
+ * request counts for quotas, and http_quota.h enforces their delays.
  *
  * Thread: the handler's; blocks until the answer is there. */
 #ifndef PENSTOCK_BROKER_ADMIN_ASK_H

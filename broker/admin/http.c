@@ -2,7 +2,6 @@
 #include "broker/admin/http_quota.h"
 #include "broker/admin/http_tls.h"
 #include "broker/listeners.h"
-#include "broker/net/listen_sockets.h"
 #include "broker/option_rules.h"
 #include "broker/security/certificates.h"
 #include "common/logger.h"
@@ -11,6 +10,7 @@
 #include <event2/bufferevent.h>
 #include <event2/bufferevent_ssl.h>
 #include <event2/event.h>
+#include <event2/listener.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -36,6 +36,28 @@ static struct bufferevent *new_tls_socket(struct http_server *server)
                                           BEV_OPT_CLOSE_ON_FREE);
 }
 
+static void on_accept_again(evutil_socket_t fd, short what, void *arg)
+{
+    const struct http_server *server = arg;
+
+    (void)fd;
+    (void)what;
+    for (unsigned i = 0; i < server->bound_count; i++)
+        evconnlistener_enable(evhttp_bound_socket_get_listener(server->bound[i]));
+}
+
+/* libevent accepts until the queue is empty.  In a flood it would then neither close the connections that
+ * make room, nor read a probe's request before that connection is the oldest. */
+static void yield_accepting(struct http_server *server)
+{
+    const struct timeval at_once = {0};
+
+    if (evtimer_add(server->accept_again, &at_once) != 0)
+        return;
+    for (unsigned i = 0; i < server->bound_count; i++)
+        evconnlistener_disable(evhttp_bound_socket_get_listener(server->bound[i]));
+}
+
 static struct bufferevent *open_http_connection(struct event_base *base, void *arg)
 {
     struct http_server *server = arg;
@@ -43,8 +65,8 @@ static struct bufferevent *open_http_connection(struct event_base *base, void *a
                                      ? bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE)
                                      : new_tls_socket(server);
 
-    if (socket != NULL)
-        http_connections_add(server->connections, socket);
+    if (socket != NULL && http_connections_add(server->connections, socket))
+        yield_accepting(server);
     return socket;
 }
 
@@ -136,8 +158,11 @@ static enum pst_status listen_http(struct http_server *server, struct buf *reaso
     LOG_INFO("http.listening", "address=%s:%u", at->host, socket_port(sockets.fds[0]));
     LOG_INFO("http.authentication", "listener=%s anonymous=%s", server->login_rules.listener_name,
              server->login_rules.allows_anonymous ? "true" : "false");
-    for (unsigned i = 0; i < sockets.count && status == PST_OK; i++)
-        status = evhttp_accept_socket(server->http, sockets.fds[i]) == 0 ? PST_OK : PST_NOMEM;
+    for (unsigned i = 0; i < sockets.count && status == PST_OK; i++) {
+        server->bound[i] = evhttp_accept_socket_with_handle(server->http, sockets.fds[i]);
+        status = server->bound[i] != NULL ? PST_OK : PST_NOMEM;
+        server->bound_count += server->bound[i] != NULL;
+    }
     return status;
 }
 
@@ -162,9 +187,10 @@ static enum pst_status prepare_http(struct http_server *server)
     server->box_event =
         event_new(server->base, mailbox_fd(server->box), EV_READ | EV_PERSIST, on_http_mail, server);
     server->connections = http_connections_new(server->base, &real_clock);
+    server->accept_again = evtimer_new(server->base, on_accept_again, server);
     server->delays = http_delays_new();
     if (server->box_event == NULL || event_add(server->box_event, NULL) != 0 || server->connections == NULL ||
-        server->delays == NULL)
+        server->accept_again == NULL || server->delays == NULL)
         return PST_NOMEM;
     evhttp_set_gencb(server->http, http_on_request, server);
     evhttp_set_bevcb(server->http, open_http_connection, server);
@@ -273,6 +299,8 @@ void http_server_stop(struct http_server *server)
         http_exchange_free(CONTAINER_OF(server->late.next, struct http_exchange, late_link));
     http_connections_free(server->connections);
     http_delays_free(server->delays);
+    if (server->accept_again != NULL)
+        event_free(server->accept_again);
     if (server->tls_watch != NULL)
         event_free(server->tls_watch);
     if (server->base != NULL)

@@ -1,6 +1,6 @@
 /* One request to the HTTP server, from its head to the end of its answer.
  *
- * Handlers run on the server's workers, or on its searchers when they may take long; they may block, and have
+ * Handlers run in the pool of threads that their route names; they may block there, and have
  * the call to themselves until they end it.  What libevent owns is touched by the server's own thread alone,
  * so a long answer delays no other request. */
 #ifndef PENSTOCK_BROKER_ADMIN_HTTP_CALL_H

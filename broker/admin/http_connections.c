@@ -139,8 +139,8 @@ static void on_sweep(evutil_socket_t fd, short what, void *arg)
         event_del(connections->sweep);
 }
 
-static struct http_connection *find_slot(struct http_connections *connections,
-                                         const struct bufferevent *socket)
+static struct http_connection *slot_of_socket(struct http_connections *connections,
+                                              const struct bufferevent *socket)
 {
     for (unsigned i = 0; i < HTTP_CONNECTIONS_MAX; i++) {
         if (connections->at[i].socket == socket)
@@ -163,17 +163,19 @@ static void evict_oldest(struct http_connections *connections)
     close_slot(oldest, "too many connections are open, and this one has waited longest");
 }
 
-void http_connections_add(struct http_connections *connections, struct bufferevent *socket)
+bool http_connections_add(struct http_connections *connections, struct bufferevent *socket)
 {
     const struct timeval interval = {.tv_usec = SWEEP_US};
     int64_t now_us = clock_monotonic_us(connections->clock);
     struct http_connection *connection;
+    bool is_full;
 
     if (connections->count == HTTP_CONNECTIONS_MAX)
         sweep_slots(connections);
-    if (connections->count == HTTP_CONNECTIONS_MAX)
+    is_full = connections->count == HTTP_CONNECTIONS_MAX;
+    if (is_full)
         evict_oldest(connections);
-    connection = find_slot(connections, NULL);
+    connection = slot_of_socket(connections, NULL);
     BUG_ON(connection == NULL);
     *connection = (struct http_connection){
         .all = connections, .socket = socket, .since_us = now_us, .input_us = now_us};
@@ -182,13 +184,14 @@ void http_connections_add(struct http_connections *connections, struct buffereve
         event_add(connections->sweep, &interval);
     if (evbuffer_add_cb(bufferevent_get_input(socket), on_input, connection) == NULL)
         close_slot(connection, "out of memory");
+    return is_full;
 }
 
 void http_connections_set_phase(struct http_connections *connections, struct bufferevent *socket,
                                 enum http_phase phase)
 {
     const struct timeval silence = {.tv_sec = HTTP_SILENCE_SECONDS};
-    struct http_connection *connection = find_slot(connections, socket);
+    struct http_connection *connection = slot_of_socket(connections, socket);
 
     if (connection == NULL)
         return;

@@ -7,6 +7,8 @@
 #ifndef PENSTOCK_BROKER_ADMIN_HTTP_CONNECTIONS_H
 #define PENSTOCK_BROKER_ADMIN_HTTP_CONNECTIONS_H
 
+#include <stdbool.h>
+
 #define HTTP_CONNECTIONS_MAX  256u
 #define HTTP_HEADER_BYTES_MAX (64u << 10) /* bearer tokens that list many groups have tens of KB */
 #define HTTP_BODY_BYTES_MAX   (2u << 20)
@@ -30,8 +32,8 @@ struct http_connections *http_connections_new(struct event_base *base, const str
 void http_connections_free(struct http_connections *connections); /* NULL is fine */
 
 /* Starts to track a new connection, in HTTP_RECEIVING.  Fewer than HTTP_CONNECTIONS_MAX connections may be in
- * HTTP_HANDLING. */
-void http_connections_add(struct http_connections *connections, struct bufferevent *socket);
+ * HTTP_HANDLING.  True: another connection makes room, and is closed when the caller returns to the loop. */
+bool http_connections_add(struct http_connections *connections, struct bufferevent *socket);
 /* Does nothing for a connection that is being closed. */
 void http_connections_set_phase(struct http_connections *connections, struct bufferevent *socket,
                                 enum http_phase phase);

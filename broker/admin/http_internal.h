@@ -7,6 +7,7 @@
 #include "broker/admin/http_connections.h"
 #include "broker/admin/http_login.h"
 #include "broker/admin/http_times.h"
+#include "broker/net/listen_sockets.h"
 #include "broker/net/peer.h"
 #include "common/mailbox.h"
 #include "common/workers.h"
@@ -82,6 +83,9 @@ struct http_server {
     struct http_connections *connections;
     struct list late;        /* exchanges that are answered later */
     struct event *tls_watch; /* a timer; NULL: nothing is encrypted */
+    struct evhttp_bound_socket *bound[LISTEN_SOCKETS_MAX];
+    unsigned bound_count;
+    struct event *accept_again; /* a timer for the loop's next turn */
     bool running;
     pthread_t thread;
 };

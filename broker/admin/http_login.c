@@ -22,9 +22,9 @@
 
 /* ---- the rules ---- */
 
-static enum pst_status read_client_auth(const struct broker_options *options,
-                                        const struct listener_address *listener, enum tls_client_auth *ret,
-                                        struct buf *reason)
+static enum pst_status client_auth_of(const struct broker_options *options,
+                                      const struct listener_address *listener, enum tls_client_auth *ret,
+                                      struct buf *reason)
 {
     struct listener_tls tls;
     enum pst_status status;
@@ -71,9 +71,9 @@ enum pst_status http_login_rules_read(const struct broker_options *options,
     if (status == PST_OK)
         status = logins_http_listener(options, &listeners, &ret->listener, reason);
     if (status == PST_OK)
-        status = read_client_auth(options, &listeners.at[ret->listener], &ret->listener_client_auth, reason);
+        status = client_auth_of(options, &listeners.at[ret->listener], &ret->listener_client_auth, reason);
     if (status == PST_OK)
-        status = read_client_auth(options, https, &ret->https_client_auth, reason);
+        status = client_auth_of(options, https, &ret->https_client_auth, reason);
     if (status != PST_OK)
         return status;
     memcpy(ret->listener_name, listeners.at[ret->listener].name, sizeof ret->listener_name);
@@ -321,7 +321,7 @@ static bool admit_anonymous(struct http_exchange *exchange)
 
 /* ---- for the server and its handlers ---- */
 
-static void log_refusal(const struct attempt *attempt)
+static void log_attempt(const struct attempt *attempt)
 {
     audit_login_refused(attempt->exchange->peer, attempt->mechanism, attempt->user, str_of(attempt->refusal));
 }
@@ -332,7 +332,7 @@ bool http_login(struct http_call *call)
     struct attempt attempt = authenticate(exchange, call->arena);
 
     if (attempt.refusal != NULL) {
-        log_refusal(&attempt);
+        log_attempt(&attempt);
         http_answer_late(call);
         respond_refused(exchange, attempt.checked_login, attempt.advice);
         return false;
@@ -350,7 +350,7 @@ bool http_login_is_still_valid(struct http_call *call)
     struct attempt attempt = authenticate(exchange, call->arena);
 
     if (attempt.refusal != NULL) {
-        log_refusal(&attempt);
+        log_attempt(&attempt);
         return false;
     }
     if (attempt.principal == NULL)

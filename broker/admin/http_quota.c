@@ -78,7 +78,7 @@ static bool forget_one_user(struct http_delays *delays, int64_t now_ms)
 }
 
 /* NULL: there is no room. */
-static struct user_delays *add_user(struct http_delays *delays, struct str name, int64_t now_ms)
+static struct user_delays *add_throttled_user(struct http_delays *delays, struct str name, int64_t now_ms)
 {
     struct user_delays *user;
 
@@ -128,7 +128,7 @@ static int64_t charge(struct http_exchange *exchange, enum quota_kind kind, int6
         (amount == 0 || user->until_ms[kind] > now_ms + wait_ms))
         wait_ms = user->until_ms[kind] - now_ms;
     if (user == NULL && wait_ms > 0)
-        user = add_user(delays, exchange->call.principal->name, now_ms);
+        user = add_throttled_user(delays, exchange->call.principal->name, now_ms);
     if (user != NULL) {
         user->until_ms[kind] = now_ms + wait_ms;
         user->burst[kind] = burst;

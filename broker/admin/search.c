@@ -194,7 +194,7 @@ static void add_new_partitions(struct search *search, int32_t count)
 
 /* The topic's number of partitions; 0: the topic was deleted, which ends the search.  A new topic of the same
  * name is another topic. */
-static int32_t check_topic(struct search *search)
+static int32_t recheck_topic(struct search *search)
 {
     const struct metadata_image *image = metadata_acquire(search->call->admin->api->metadata);
     const struct metadata_topic *topic = metadata_topic_find(image, search->topic);
@@ -351,7 +351,7 @@ bool search_piece(struct search *search, struct search_source *source, int64_t *
     if (!wait_for_quota(search))
         return true;
     began_us = search_turn_begin();
-    has_more = check_topic(search) == 0 || read_piece(search, source, offset, end, fn);
+    has_more = recheck_topic(search) == 0 || read_piece(search, source, offset, end, fn);
     search_turn_end(began_us, search->read_bytes - before_bytes);
     return has_more;
 }
@@ -363,7 +363,7 @@ static void search_forward(struct search *search)
     bool left = true;
 
     while (left || search->follow) {
-        int32_t partition_count = search->follow ? check_topic(search) : 0;
+        int32_t partition_count = search->follow ? recheck_topic(search) : 0;
 
         if (partition_count > search->partition_count)
             add_new_partitions(search, partition_count);

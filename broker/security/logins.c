@@ -11,8 +11,9 @@
 
 /* ---- life ---- */
 
-static enum pst_status check_http_listener(const struct broker_options *options,
-                                           const struct listener_addresses *listeners, struct buf *messages)
+static enum pst_status check_http_auth_listener(const struct broker_options *options,
+                                                const struct listener_addresses *listeners,
+                                                struct buf *messages)
 {
     enum pst_status status;
     struct buf reason;
@@ -38,7 +39,7 @@ enum pst_status logins_new(const struct broker_options *options, const struct li
     if (logins->scram != NULL)
         status = logins_set_up(logins, options, listeners, messages);
     if (status == PST_OK)
-        status = check_http_listener(options, listeners, messages);
+        status = check_http_auth_listener(options, listeners, messages);
     if (status == PST_OK)
         *ret = logins;
     else

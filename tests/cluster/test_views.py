@@ -168,6 +168,18 @@ def silent_controllers_are_told_and_hold_up_nothing() -> None:
     eventually(lambda: all(listed_by_page(broker) == {} for broker in living()), 60)
 
 
+def a_change_by_http_is_visible_with_its_response() -> None:
+    broker = cluster.brokers[1]
+    for name in ("by-http-%d" % i for i in range(10)):
+        topic = "/topics/" + name
+        assert broker.ask("POST", "/topics", {"name": name, "partitions": 1})[0] == 201
+        assert broker.ask("POST", topic + "/partitions", {"count": 2})[0] == 200 and broker.get(topic)["partitions"] == 2
+        for change, value in (({"set": {"retention.ms": "12345678"}}, "12345678"), ({"reset": ["retention.ms"]}, "604800000")):
+            assert broker.ask("PATCH", topic + "/settings", {**change, "execute": True})[1]["settings"][0]["value"] == value
+            assert [one["value"] for one in broker.get(topic + "/settings")["settings"] if one["name"] == "retention.ms"] == [value]
+        assert broker.ask("DELETE", topic)[0] == 204 and broker.ask("GET", topic)[0] == 404
+
+
 def a_failed_directory_is_named_as_the_reason() -> None:
     broker, folder = cluster.brokers[MISSING], folders()[1]
     lost = {(name.rsplit("-", 1)[0], int(name.rsplit("-", 1)[1])) for name in os.listdir(folder) if re.search("-[0-9]+$", name)}
@@ -190,6 +202,7 @@ if __name__ == "__main__":
                 settings.append("log.dirs=" + ",".join(folders()))
             cluster.brokers[node_id] = Node(cluster, node_id, settings)
             cluster.brokers[node_id].start()
-        run(all_is_well, a_missing_broker_is_seen_alike, leaders_know_how_far_it_is_behind, its_return_is_seen_too,
+        run(all_is_well, a_change_by_http_is_visible_with_its_response,
+            a_missing_broker_is_seen_alike, leaders_know_how_far_it_is_behind, its_return_is_seen_too,
             a_move_is_seen_while_it_lasts, silent_controllers_are_told_and_hold_up_nothing,
             a_failed_directory_is_named_as_the_reason)

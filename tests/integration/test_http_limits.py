@@ -58,20 +58,19 @@ def followers_do_not_lock_out_readers():
 
 def abandoned_streams_are_freed():
     broker, _ = with_topic("abandoned")
-    body = b"x" * 2_000_000
-    head = b"GET %s?follow=1 HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n" % (RECORDS.encode(), len(body))
-    head += b"".join(b"X%d: %s\r\n" % (i, b"x" * 6000) for i in range(10)) + b"\r\n"
+    request = b"GET %s?follow=1 HTTP/1.1\r\nX: %s\r\n\r\n" % (RECORDS.encode(), b"x" * 60000)
 
     def abandon(rounds):
         for _ in range(rounds):
-            for _ in range(10):
-                with connect(broker, head + body) as one:
+            for _ in range(60):
+                with connect(broker, request) as one:
                     assert one.recv(12, socket.MSG_WAITALL).endswith(b"200")
             wait_for(lambda: searches(broker) == 0, "the streams to end")
         return broker.rss_kb()
 
     before = abandon(2)
-    assert abandon(6) - before < 60_000 or is_sanitized()  # the sanitizer reports a leak when the broker stops
+    grown = abandon(8) - before  # the requests have 28 MB
+    assert grown < 16_000 or is_sanitized(), grown  # the sanitizer reports a leak when the broker stops
     broker.stop()
 
 
