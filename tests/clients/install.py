@@ -145,6 +145,23 @@ def install_go():
         (["go", "build", "-mod=readonly", "-o", os.path.join(CACHE, "go") + os.sep, "./..."], folder))
 
 
+def install_old_sarama():
+    need("go")
+    os.environ["GOTOOLCHAIN"] = "local"
+    folder = os.path.join(HERE, "old")
+    installed("old-sarama", ["old/go.mod", "old/go.sum", "old/sarama/main.go"], [
+        (["go", "list", "-mod=readonly", "-deps", "./..."], folder)],
+        (["go", "build", "-mod=readonly", "-o", os.path.join(CACHE, "old-sarama") + os.sep, "./..."], folder))
+
+
+def install_ruby_kafka():
+    """A copy that Ruby finds already, for example through RUBYLIB, needs no registry."""
+    need("ruby", "gem")
+    if subprocess.run(["ruby", "-e", 'require "kafka"'], stderr=subprocess.DEVNULL, check=False).returncode != 0:
+        installed("ruby-kafka", [], [(["gem", "install", "--no-document", "--install-dir", os.path.join(CACHE, "ruby-kafka"),
+                                       "ruby-kafka:1.5.0"], None)])
+
+
 def install_node():
     need("node", "npm")
     folder = os.path.join(CACHE, "node")
@@ -183,6 +200,7 @@ def install_librdkafka_tests():
 
 INSTALL = {name: Once(step) for name, step in (
     ("librdkafka", install_librdkafka), ("python", install_python), ("java", install_java), ("go", install_go),
+    ("old-sarama", install_old_sarama), ("ruby-kafka", install_ruby_kafka),
     ("node", install_node), ("platformatic", install_platformatic), ("librdkafka-tests", install_librdkafka_tests))}
 
 

@@ -8,6 +8,7 @@ import cleaners
 import comparisons
 import exactly_once
 import members
+import old_clients
 import penstock
 import secured
 import turns
@@ -514,6 +515,7 @@ SUITES = {
     **KAFKA_SUITES,
     "streams": applications.streams,
     "connect": applications.connect,
+    **old_clients.SUITES,
     **members.SUITES,
     **exactly_once.SUITES,
 }
