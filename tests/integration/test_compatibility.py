@@ -1,0 +1,23 @@
+"""The table of APIs in broker/docs/compatibility.md is what the daemon advertises."""
+import re
+from penstock import Broker, run
+from questions import API_KEYS
+
+CLUSTER_ONLY = {"AddRaftVoter", "RemoveRaftVoter"}
+
+
+def the_table_lists_every_served_version():
+    with open("broker/docs/compatibility.md") as page:
+        rows = re.findall(r"^\| (\d+) \| (\w+) \| (\d+)(?:–(\d+))? \|", page.read(), re.M)
+    assert all(API_KEYS[name] == int(key) for key, name, _, _ in rows), rows
+    listed = {int(key): (int(low), int(high or low)) for key, name, low, high in rows if name not in CLUSTER_ONLY}
+    served = broker.client().api_versions()
+    served[API_KEYS["Produce"]] = (3, served[API_KEYS["Produce"]][1])  # the page explains why 0 is advertised
+    assert listed == served, set(listed.items()) ^ set(served.items())
+
+
+broker = Broker().start()
+try:
+    run(the_table_lists_every_served_version)
+finally:
+    broker.stop()
