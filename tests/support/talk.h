@@ -1,0 +1,39 @@
+/* A connection to a broker in the same process, for fuzz targets: it sends any frames, and checks that every
+ * response is well-formed and belongs to a request.  Test code: a failure ends the program. */
+#ifndef PENSTOCK_TESTS_SUPPORT_TALK_H
+#define PENSTOCK_TESTS_SUPPORT_TALK_H
+
+#include "common/str.h"
+
+#include <stdint.h>
+
+#define TALK_FRAMES_MAX 64u
+
+struct talk_exchange {
+    int16_t key;
+    int16_t version;
+    int32_t correlation_id;
+};
+
+struct talk {
+    int fd;
+    struct talk_exchange sent[TALK_FRAMES_MAX];
+    unsigned sent_count;
+    unsigned answered; /* of sent, in order */
+};
+
+/* Connects to 127.0.0.1.  The caller closes `fd`. */
+struct talk talk_open(uint16_t port);
+/* False: the broker has closed the connection. */
+bool talk_send_bytes(struct talk *talk, const void *bytes, size_t length);
+bool talk_send_frame(struct talk *talk, struct str frame);
+/* Checks responses until all have come, or none comes for a moment. */
+void talk_take_responses(struct talk *talk);
+/* Sends a struct of the API's request schema and waits for a response without an error code. */
+void talk_ask(struct talk *talk, int16_t key, int16_t version, const void *request);
+/* Creates the topic "topic" with two partitions. */
+void talk_create_topic(struct talk *talk);
+/* Whether one of the requests may have left the broker different for the next input. */
+bool talk_changes_much(const struct talk *talk);
+
+#endif
