@@ -84,7 +84,7 @@ static const char *reason_of(int status)
 
 static void put_own_headers(const struct http_exchange *exchange)
 {
-    struct evkeyvalq *headers = evhttp_request_get_output_own_headers(exchange->request);
+    struct evkeyvalq *headers = evhttp_request_get_output_headers(exchange->request);
 
     for (unsigned i = 0; i < exchange->header_count; i++) {
         evhttp_remove_header(headers, exchange->headers[i].name); /* a handler's own word counts */
@@ -117,7 +117,7 @@ static void put_body(struct http_exchange *exchange)
                   evhttp_request_get_output_buffer(exchange->request));
     } else if (exchange->status != 304) {
         snprintf(length, sizeof length, "%zu", exchange->call.answer.length);
-        evhttp_add_header(evhttp_request_get_output_own_headers(exchange->request), "Content-Length", length);
+        evhttp_add_header(evhttp_request_get_output_headers(exchange->request), "Content-Length", length);
     }
 }
 
@@ -172,8 +172,7 @@ static void begin_now(struct mail *mail)
     put_own_headers(exchange);
     /* HTTP/1.0 has no chunks: only the end of the connection can end the stream */
     if (exchange->request->major == 1 && exchange->request->minor == 0) {
-        while (evhttp_remove_header(evhttp_request_get_input_own_headers(exchange->request), "Connection") ==
-               0)
+        while (evhttp_remove_header(evhttp_request_get_input_headers(exchange->request), "Connection") == 0)
             ;
     }
     evhttp_send_reply_start(exchange->request, exchange->status, reason_of(exchange->status));
