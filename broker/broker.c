@@ -135,6 +135,7 @@ static enum pst_status open_logs(struct broker *broker, struct buf *messages)
     if (status == PST_OK) {
         settings.dirs = dirs.at;
         settings.dir_count = dirs.count;
+        settings.cluster_id = metadata_home_cluster_id(&broker->metadata_home, options, dirs.at, dirs.count);
         status = log_manager_new(&settings, &broker->api.logs, &text);
         if (status != PST_OK)
             buf_printf(messages, "error: log.dirs: %s\n", text != NULL ? text : pst_status_text(status));
@@ -371,6 +372,7 @@ enum pst_status broker_stop(struct broker *broker)
     if (broker->api.logs != NULL)
         status = log_manager_close(broker->api.logs);
     metadata_close(broker->api.metadata);
+    metadata_home_close(&broker->metadata_home);
     cluster_close(&broker->cluster);
     workers_free(broker->api.workers);
     workers_free(broker->api.syncers);

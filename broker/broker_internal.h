@@ -7,6 +7,7 @@
 #include "broker/cluster.h"
 #include "broker/config_rules.h"
 #include "broker/health.h"
+#include "broker/metadata_home.h"
 #include "broker/network.h"
 #include "broker/replicas.h"
 #include "broker/security/acl_authorizer.h"
@@ -19,6 +20,7 @@ struct broker {
     struct log_env log_env;
     struct api_env api;
     struct network network;
+    struct metadata_home metadata_home;
     struct cluster cluster;
     struct acl_authorizer *authorizer; /* NULL: everybody may do everything */
     struct txn_outside txn_outside;

@@ -147,22 +147,38 @@ static bool is_own_server(const struct broker_options *options, struct str serve
            (gethostname(machine, sizeof machine - 1) == 0 && strcasecmp(machine, address.host) == 0);
 }
 
+/* Brokers that find each other through ZooKeeper would each start a cluster of their own. */
+static enum pst_status check_zookeeper(const struct broker_options *options, struct buf *reason)
+{
+    static const char *const counts[] = {"node.id", "default.replication.factor", "min.insync.replicas",
+                                         "offsets.topic.replication.factor",
+                                         "transaction.state.log.replication.factor"};
+
+    for (size_t i = 0; i < sizeof counts / sizeof counts[0] && options->names_zookeeper; i++) {
+        const struct option_row *row = options_find(counts[i]);
+
+        if (options_is_set(options, row) && options_number(options, row) > 1)
+            return options_refuse(
+                options, counts[i], reason,
+                "with zookeeper.connect this describes one of several brokers, but Penstock "
+                "does not use ZooKeeper and would start a separate cluster. For a cluster, set "
+                "process.roles=broker and " SERVERS ". For a single node, delete zookeeper.connect");
+    }
+    return PST_OK;
+}
+
 static enum pst_status check_alone(const struct broker_options *options, struct buf *reason)
 {
-    bool has_voters = options->controller_quorum_voters[0] != '\0';
-    struct str last = str_null();
-    unsigned count = count_controllers(
-        has_voters ? options->controller_quorum_voters : options->controller_quorum_bootstrap_servers, &last);
+    struct str voter = str_null();
+    struct str server = str_null();
+    unsigned voters = count_controllers(options->controller_quorum_voters, &voter);
+    unsigned servers = count_controllers(options->controller_quorum_bootstrap_servers, &server);
 
-    if (count == 0 ||
-        (count == 1 && (has_voters ? is_own_voter(options, last) : is_own_server(options, last))))
-        return PST_OK;
-    return options_refuse(
-        options, has_voters ? VOTERS : SERVERS, reason,
-        "this names controllers other than this node, but penstockd cannot be a member of a controller "
-        "quorum and would start a separate cluster. To join these controllers, run them with Apache Kafka "
-        "and set process.roles=broker here, with a node.id that no controller has. For a single node, "
-        "delete this setting");
+    if (voters > 1 || (voters == 1 && !is_own_voter(options, voter)))
+        return options_refuse(options, VOTERS, reason, CLUSTER_NO_QUORUM_MEMBER);
+    if (servers > 1 || (servers == 1 && voters == 0 && !is_own_server(options, server)))
+        return options_refuse(options, SERVERS, reason, CLUSTER_NO_QUORUM_MEMBER);
+    return check_zookeeper(options, reason);
 }
 
 enum pst_status cluster_options_check(const struct broker_options *options, struct buf *reason)

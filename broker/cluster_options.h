@@ -7,6 +7,13 @@
 #define CONTROLLERS_MAX     64u
 #define CONTROLLER_HOST_MAX 256u
 
+/* The reason for refusing a setting that would make this node one of several controllers. */
+#define CLUSTER_NO_QUORUM_MEMBER                                                                             \
+    "this names controllers other than this node, but penstockd cannot be a member of a controller "         \
+    "quorum and would start a separate cluster. To join these controllers, run them with Apache Kafka "      \
+    "and set process.roles=broker here, with a node.id that no controller has. For a single node, "          \
+    "delete this setting"
+
 struct controller_address {
     char host[CONTROLLER_HOST_MAX];
     uint16_t port;

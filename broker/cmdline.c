@@ -1,6 +1,7 @@
 #include "broker/cmdline.h"
 
 #include "broker/environment.h"
+#include "broker/jaas_file.h"
 #include "common/str.h"
 
 #include <stdlib.h>
@@ -78,9 +79,9 @@ static bool join_controllers(struct broker_options *options, const char *control
                PST_OK;
 }
 
-/* Warns of lines in the file that --set overrides: a reader of the file would take them for the truth. */
+/* Warns of lines in the file that `where` overrides: a reader of the file would take them for the truth. */
 static void tell_hidden(const struct broker_options *file, const struct broker_options *options,
-                        struct buf *messages)
+                        const char *where, struct buf *messages)
 {
     unsigned count;
     const struct option_row *rows = options_rows(&count);
@@ -96,9 +97,9 @@ static void tell_hidden(const struct broker_options *file, const struct broker_o
         if (!str_equal(buf_view(&there), buf_view(&here))) {
             if (options_is_hidden(file, &rows[i], rows[i].key) ||
                 options_is_hidden(options, &rows[i], rows[i].key))
-                buf_printf(messages, "warning: --set: %s counts, not the file's\n", rows[i].key);
+                buf_printf(messages, "warning: %s: %s counts, not the file's\n", where, rows[i].key);
             else
-                buf_printf(messages, "warning: --set: %s=%.*s counts, not the file's %.*s\n", rows[i].key,
+                buf_printf(messages, "warning: %s: %s=%.*s counts, not the file's %.*s\n", where, rows[i].key,
                            STR_FORMAT(buf_view(&here)), STR_FORMAT(buf_view(&there)));
         }
         buf_free(&there);
@@ -127,14 +128,10 @@ static bool wants_environment(int argc, char **argv)
     return false;
 }
 
-/* The image's defaults, the files and the user's variables: each overrides those before it. */
 static bool read_files(int argc, char **argv, struct broker_options *options, struct buf *messages)
 {
-    bool environment = wants_environment(argc, argv);
     const char *value;
 
-    if (environment && environment_read_defaults(environ, options, messages) != PST_OK)
-        return false;
     for (int i = 1; i < argc; i++) {
         if ((value = argument_value(argc, argv, &i, "-c")) != NULL ||
             (value = argument_value(argc, argv, &i, "--config")) != NULL) {
@@ -144,7 +141,24 @@ static bool read_files(int argc, char **argv, struct broker_options *options, st
             i++;
         }
     }
-    return !environment || environment_read(environ, options, messages) == PST_OK;
+    return true;
+}
+
+/* Mounted files, the files of -c, and variables: each overrides those before it.  *ret_before gets the
+ * result. */
+static bool read_files_and_variables(int argc, char **argv, struct environment *environment,
+                                     struct broker_options *options, struct broker_options *ret_before,
+                                     struct buf *messages)
+{
+    if ((environment != NULL && environment_read_files(environment) != PST_OK) ||
+        !read_files(argc, argv, options, messages) || options_copy(ret_before, options) != PST_OK)
+        return false;
+    if (environment == NULL)
+        return true;
+    if (environment_read(environment) != PST_OK)
+        return false;
+    tell_hidden(ret_before, options, "a variable", messages);
+    return options_copy(ret_before, options) == PST_OK;
 }
 
 static enum cmdline_action read_arguments(int argc, char **argv, struct broker_options *options,
@@ -183,14 +197,21 @@ static enum cmdline_action read_arguments(int argc, char **argv, struct broker_o
 enum cmdline_action cmdline_read(int argc, char **argv, struct broker_options *options, struct buf *messages)
 {
     enum cmdline_action action = CMDLINE_ERROR;
+    bool uses_environment = wants_environment(argc, argv);
+    struct environment *environment = uses_environment ? environment_new(environ, options, messages) : NULL;
     struct broker_options file;
 
     /* the files first, whatever the order */
-    if (options_init(&file) == PST_OK && read_files(argc, argv, options, messages) &&
-        options_copy(&file, options) == PST_OK)
+    if (options_init(&file) == PST_OK && (environment != NULL || !uses_environment) &&
+        read_files_and_variables(argc, argv, environment, options, &file, messages))
         action = read_arguments(argc, argv, options, messages);
     if (action != CMDLINE_ERROR)
-        tell_hidden(&file, options, messages);
+        tell_hidden(&file, options, "--set", messages);
+    if ((action == CMDLINE_RUN || action == CMDLINE_CHECK) &&
+        ((environment != NULL && environment_complete(environment) != PST_OK) ||
+         jaas_file_apply(options, messages) != PST_OK))
+        action = CMDLINE_ERROR;
+    environment_free(environment);
     options_free(&file);
     return action;
 }

@@ -1,99 +1,75 @@
 #include "broker/kafka_keys.h"
 
-/* Kafka's own sample files have them: ignored without a warning. */
-static const char *const ignored[] = {
-    "queued.max.requests",
-    "num.recovery.threads.per.data.dir",
-    "transaction.state.log.load.buffer.size",
-    "transaction.abort.timed.out.transaction.cleanup.interval.ms", /* they are aborted at once */
-    "share.coordinator.state.topic.replication.factor",
-    "share.coordinator.state.topic.min.isr",
-    "group.coordinator.rebalance.protocols",
-    "early.start.listeners",
-    /* of a JVM */
-    "security.providers",
-    "ssl.protocol",
-    "ssl.provider",
-    "ssl.secure.random.implementation",
-    "ssl.keymanager.algorithm",
-    "ssl.trustmanager.algorithm",
-};
+#include <fnmatch.h>
 
 #define NO_POLICY                                                                                            \
-    "there are no policies: whoever reaches a listener may give topics any settings. If that is meant, "     \
-    "delete the line"
+    "Penstock has no policies, so clients could give topics any settings. If that is acceptable, delete "    \
+    "the setting"
 #define NO_CLASSES                                                                                           \
-    "there are no classes of your own here, and users would get other names or permissions than with it. "   \
-    "If that is meant, delete the line"
+    "Penstock cannot load Java classes, so users could get other names or permissions. If that is "          \
+    "acceptable, delete the setting"
+#define NO_PROVIDERS                                                                                         \
+    "Penstock uses OpenSSL, so the checks of this Java provider would not apply. If that is acceptable, "    \
+    "delete the setting"
+#define CONFLUENT_TIER                                                                                       \
+    "Penstock cannot read or write Confluent's tiered storage. Copy the topics with MirrorMaker to a "       \
+    "broker without this setting"
+#define ADVERTISED                       "advertised.listeners has the address for clients"
+#define BROKER_LOGIN                     "Penstock logs in to other nodes with PLAIN, SCRAM or a certificate"
+#define CONFLUENT                        "the setting belongs to Confluent's broker"
+#define CONTROLLERS                      "only Kafka's controllers use it"
+#define FIXED                            "Penstock chooses this itself"
+#define INTERNAL                         "the setting tunes a part of Kafka that Penstock does not have"
+#define METADATA_LOG                     "metadata.log.max.record.bytes.between.snapshots limits the metadata log"
+#define METRICS                          "Penstock serves its metrics to Prometheus, at /metrics"
+#define NO_SHARE_GROUPS                  "Penstock has no share groups"
+#define NO_TIERED_STORAGE                "Penstock has no tiered storage, and does not open topics that use it"
+#define REMOVED                          "Kafka 4 has removed the setting"
 
-/* They restrict clients, except with the values in `harmless` or an empty one.  Options that are here are not
- * enforced yet: the line goes with the commit that does. */
-static const struct {
-    const char *key;
-    const char *harmless;
-    const char *reason;
-} restricting[] = {
-    {"create.topic.policy.class.name", "", NO_POLICY},
-    {"alter.config.policy.class.name", "", NO_POLICY},
-    {"principal.builder.class", "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
-     NO_CLASSES},
-    {"ssl.engine.factory.class", "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory", NO_CLASSES},
-    {"sasl.oauthbearer.jwt.validator.class",
-     "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator,"
-     "org.apache.kafka.common.security.oauthbearer.BrokerJwtValidator",
-     NO_CLASSES},
+#define NOTE(pattern, reason)            {pattern, KAFKA_KEY_NOTE, "", reason},
+#define WARN(pattern, reason)            {pattern, KAFKA_KEY_WARN, "", reason},
+#define REFUSE(pattern, allowed, reason) {pattern, KAFKA_KEY_REFUSE, allowed, reason},
+static const struct kafka_key keys[] = {
+#include "broker/kafka_keys.def"
 };
 
-/* Beginnings of keys. */
-static const struct {
-    const char *start;
-    const char *reason; /* NULL: it needs no warning */
-} idle[] = {
-    /* how brokers log in with each other */
-    {"sasl.login.", NULL},
-    {"sasl.client.", NULL},
-    {"sasl.oauthbearer.assertion.", NULL},
-    {"sasl.oauthbearer.client.credentials.", NULL},
-    {"sasl.oauthbearer.header.urlencode", NULL},
-    {"sasl.oauthbearer.jwt.retriever.class", NULL},
-    {"sasl.oauthbearer.scope", NULL},
-    {"sasl.oauthbearer.token.endpoint.url", NULL},
-
-    {"metadata.log.dir", "without effect: __cluster_metadata-0 must be in one of log.dirs"},
-    {"sasl.kerberos.", "without effect: there is no GSSAPI"},
-    {"delegation.token.", "without effect: there are no delegation tokens"},
-};
-
-enum kafka_key_use kafka_key_use(const char *key, struct str value, const char **ret_reason)
+const struct kafka_key *kafka_key_find(const char *key)
 {
-    for (size_t i = 0; i < sizeof ignored / sizeof ignored[0]; i++) {
-        if (strcmp(key, ignored[i]) == 0)
-            return KAFKA_KEY_IGNORED;
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        if (fnmatch(keys[i].pattern, key, 0) == 0)
+            return &keys[i];
     }
-    for (size_t i = 0; i < sizeof restricting / sizeof restricting[0]; i++) {
-        if (strcmp(key, restricting[i].key) != 0)
-            continue;
-        *ret_reason = restricting[i].reason;
-        return value.length == 0 || str_list_has(str_of(restricting[i].harmless), value) ? KAFKA_KEY_IGNORED
-                                                                                         : KAFKA_KEY_REFUSED;
-    }
-    for (size_t i = 0; i < sizeof idle / sizeof idle[0]; i++) {
-        *ret_reason = idle[i].reason;
-        if (strncmp(key, idle[i].start, strlen(idle[i].start)) == 0)
-            return idle[i].reason == NULL ? KAFKA_KEY_IGNORED : KAFKA_KEY_IDLE;
-    }
-    return KAFKA_KEY_UNKNOWN;
+    return NULL;
 }
 
+enum pst_status kafka_key_report(const struct kafka_key *row, const char *key, struct str value,
+                                 const char *where, struct buf *messages)
+{
+    if (row->verdict != KAFKA_KEY_REFUSE) {
+        buf_printf(messages, "%s: %s: %s has no effect: %s\n",
+                   row->verdict == KAFKA_KEY_WARN ? "warning" : "note", where, key, row->reason);
+        return PST_OK;
+    }
+    if (value.length == 0 || str_list_has(str_of(row->allowed), value))
+        return PST_OK; /* it asks for what Penstock does */
+    buf_printf(messages, "error: %s: %s=%.*s: %s", where, key, STR_FORMAT(value), row->reason);
+    if (row->allowed[0] != '\0')
+        buf_printf(messages, " (accepted: %s)", row->allowed);
+    buf_put_u8(messages, '\n');
+    return PST_INVALID;
+}
+
+/* AlterConfigs stores the other keys of the table, because Kafka's brokers in the same cluster may use them.
+ */
 bool kafka_key_is_static(const char *key)
 {
-    for (size_t i = 0; i < sizeof ignored / sizeof ignored[0]; i++) {
-        if (strcmp(key, ignored[i]) == 0)
-            return true;
-    }
-    for (size_t i = 0; i < sizeof restricting / sizeof restricting[0]; i++) {
-        if (strcmp(key, restricting[i].key) == 0)
-            return true;
-    }
-    return false;
+    static const char read_only[] =
+        "queued.max.requests,num.recovery.threads.per.data.dir,transaction.state.log.load.buffer.size,"
+        "transaction.abort.timed.out.transaction.cleanup.interval.ms,"
+        "share.coordinator.state.topic.replication.factor,share.coordinator.state.topic.min.isr,"
+        "group.coordinator.rebalance.protocols,early.start.listeners,ssl.protocol,"
+        "ssl.secure.random.implementation";
+    const struct kafka_key *row = kafka_key_find(key);
+
+    return row != NULL && (row->verdict == KAFKA_KEY_REFUSE || str_list_has(str_of(read_only), str_of(key)));
 }

@@ -1,22 +1,32 @@
-/* Kafka's keys that are no options here, or that nothing obeys yet: which may be ignored, and which may not.
+/* What happens to a setting of Kafka's that Penstock does not obey; kafka_keys.def is the table.
  *
- * A setting that restricts clients is never dropped: the broker would serve every client, and the
- * operator would not know. */
+ * The broker never drops a setting that restricts clients or protects data: it refuses to start instead.
+ * Threads: any. */
 #ifndef PENSTOCK_BROKER_KAFKA_KEYS_H
 #define PENSTOCK_BROKER_KAFKA_KEYS_H
 
-#include "common/str.h"
+#include "common/buf.h"
 
-enum kafka_key_use {
-    KAFKA_KEY_UNKNOWN, /* not in these tables */
-    KAFKA_KEY_IGNORED, /* without meaning on one node */
-    KAFKA_KEY_IDLE,    /* without effect, which is worth a warning */
-    KAFKA_KEY_REFUSED,
+enum kafka_key_verdict {
+    KAFKA_KEY_NOTE,
+    KAFKA_KEY_WARN,
+    KAFKA_KEY_REFUSE,
 };
 
-/* `key`: without "listener.name.LISTENER.".  *ret_reason: for IDLE and REFUSED the text to print, static. */
-enum kafka_key_use kafka_key_use(const char *key, struct str value, const char **ret_reason);
-/* Whether Kafka takes the key from its file only. */
+struct kafka_key {
+    const char *pattern;
+    enum kafka_key_verdict verdict;
+    const char *allowed; /* KAFKA_KEY_REFUSE: the harmless values, separated by commas */
+    const char *reason;
+};
+
+/* `key` is without "listener.name.LISTENER.".  NULL: the table has no row for it. */
+const struct kafka_key *kafka_key_find(const char *key);
+/* Appends one line about the setting `key`=`value`, which `row` matches.  `where` is "file:12" or the like.
+ * PST_INVALID: the line is an error, and the broker must not start. */
+MUST_CHECK enum pst_status kafka_key_report(const struct kafka_key *row, const char *key, struct str value,
+                                            const char *where, struct buf *messages);
+/* Whether AlterConfigs must reject a key that is no option. */
 bool kafka_key_is_static(const char *key);
 
 #endif

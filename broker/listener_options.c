@@ -6,7 +6,18 @@
 
 #define KEY_BYTES_MAX 512
 
-/* "listener.name.internal.plain." and the key.  NULL: no listener has it of its own. */
+void listener_key(const char *listener, const char *mechanism, const char *key, struct buf *out)
+{
+    size_t start = out->length;
+
+    buf_printf(out, LISTENER_PREFIX "%s.%s%s", listener, mechanism == NULL ? "" : mechanism,
+               mechanism == NULL ? "" : ".");
+    for (size_t i = start; i < out->length; i++)
+        out->at[i] = (uint8_t)tolower(out->at[i]);
+    buf_append_text(out, key);
+}
+
+/* NULL: the listener does not have the setting of its own. */
 static const struct listener_setting *find_own(const struct broker_options *options, const char *listener,
                                                const char *mechanism, const char *key)
 {
@@ -14,11 +25,7 @@ static const struct listener_setting *find_own(const struct broker_options *opti
     struct buf name;
 
     buf_init(&name, KEY_BYTES_MAX);
-    buf_printf(&name, LISTENER_PREFIX "%s.%s%s", listener, mechanism == NULL ? "" : mechanism,
-               mechanism == NULL ? "" : ".");
-    for (size_t i = 0; i < name.length; i++)
-        name.at[i] = (uint8_t)tolower(name.at[i]);
-    buf_append_text(&name, key);
+    listener_key(listener, mechanism, key, &name);
     found = options_find_listener_setting(options, buf_view(&name));
     buf_free(&name);
     return found;

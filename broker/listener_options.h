@@ -18,5 +18,7 @@ int64_t listener_number(const struct broker_options *options, const char *listen
 /* The row's value for the listener, whatever its type. */
 union option_value listener_value(const struct broker_options *options, const char *listener,
                                   const char *mechanism, const struct option_row *row);
+/* Appends "listener.name.internal.plain." and the key.  `mechanism` may be NULL. */
+void listener_key(const char *listener, const char *mechanism, const char *key, struct buf *out);
 
 #endif

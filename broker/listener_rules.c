@@ -8,11 +8,6 @@
 
 #define REASON_BYTES_MAX 4096
 
-static bool has_sasl(const struct listener_address *listener)
-{
-    return listener->protocol == LISTENER_SASL_PLAINTEXT || listener->protocol == LISTENER_SASL_SSL;
-}
-
 /* ---- how clients log in ---- */
 
 /* One node logs in nowhere, so that only what is set can be wrong. */
@@ -24,7 +19,7 @@ static enum pst_status check_inter_broker_mechanism(const struct broker_options 
     int index = listeners_find_inter_broker(options, listeners);
     const char *enabled;
 
-    if (index < 0 || !has_sasl(&listeners->at[index]) ||
+    if (index < 0 || !listener_has_sasl(&listeners->at[index]) ||
         !options_is_set(options, options_find("sasl.mechanism.inter.broker.protocol")))
         return PST_OK;
     enabled = listener_option(options, listeners->at[index].name, NULL, "sasl.enabled.mechanisms");
@@ -90,7 +85,7 @@ enum pst_status listener_rules_check(const struct broker_options *options,
     bool asks = false;
 
     for (unsigned i = 0; i < listeners->count; i++)
-        asks = asks || has_sasl(&listeners->at[i]);
+        asks = asks || listener_has_sasl(&listeners->at[i]);
     if (status == PST_OK && asks)
         status = check_delay(options, reason);
     return status == PST_OK ? check_inter_broker_mechanism(options, listeners, reason) : status;
@@ -174,14 +169,18 @@ static bool may_do_everything(const struct broker_options *options)
 static void warn_of_open_listener(const struct broker_options *options,
                                   const struct listener_addresses *listeners, struct buf *messages)
 {
-    for (unsigned i = 0; i < listeners->count && may_do_everything(options); i++) {
+    bool everything = may_do_everything(options);
+
+    for (unsigned i = 0; i < listeners->count && (everything || options->allow_everyone_if_no_acl_found);
+         i++) {
         if (listener_host_is_loopback(listeners->at[i].host) ||
             !listener_is_anonymous(options, &listeners->at[i]))
             continue;
         buf_printf(messages,
                    "warning: listeners: whoever reaches %s from another machine may read, write and delete "
-                   "everything. penstockd(8) says how to change that: SECURITY\n",
-                   listeners->at[i].name);
+                   "everything%s. docs/secure-a-broker.md says how to change that\n",
+                   listeners->at[i].name,
+                   everything ? "" : " that has no ACL, because allow.everyone.if.no.acl.found is true");
         return; /* one line is read, ten are not */
     }
 }

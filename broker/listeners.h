@@ -51,6 +51,11 @@ MUST_CHECK enum pst_status listeners_of_options(const struct broker_options *opt
                                                 struct listener_addresses *ret,
                                                 struct listener_addresses *ret_advertised,
                                                 struct buf *reason);
+/* This broker's listeners and, without an address, the one at which it reaches controllers.  False: the
+ * options are wrong, and listeners_check says why. */
+bool listeners_with_controllers(const struct broker_options *options, struct listener_addresses *ret);
+bool listener_is_of_controllers(const struct broker_options *options, const char *name);
+bool listener_has_sasl(const struct listener_address *listener);
 /* The name of the listener at which brokers ask each other: the same on all of them. */
 const char *listeners_inter_broker_name(const struct broker_options *options);
 /* The index of the listener that inter.broker.listener.name or security.inter.broker.protocol names; -1:

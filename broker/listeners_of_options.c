@@ -16,7 +16,7 @@ static bool equal_in_any_case(struct str a, const char *b)
     return a.length == strlen(b) && strncasecmp(a.at, b, a.length) == 0;
 }
 
-static bool is_of_controllers(const struct broker_options *options, const char *name)
+bool listener_is_of_controllers(const struct broker_options *options, const char *name)
 {
     struct str one;
 
@@ -32,7 +32,7 @@ static void leave_out_controllers(const struct broker_options *options, struct l
     unsigned kept = 0;
 
     for (unsigned i = 0; i < listeners->count; i++) {
-        if (!is_of_controllers(options, listeners->at[i].name))
+        if (!listener_is_of_controllers(options, listeners->at[i].name))
             listeners->at[kept++] = listeners->at[i];
     }
     listeners->count = kept;
@@ -193,6 +193,33 @@ static enum pst_status find_listeners(const struct broker_options *options, stru
     return status;
 }
 
+bool listener_has_sasl(const struct listener_address *listener)
+{
+    return listener->protocol == LISTENER_SASL_PLAINTEXT || listener->protocol == LISTENER_SASL_SSL;
+}
+
+bool listeners_with_controllers(const struct broker_options *options, struct listener_addresses *ret)
+{
+    struct str names = str_items(str_of(options->controller_listener_names));
+    struct buf reason;
+    struct str name;
+    bool valid;
+
+    buf_init(&reason, FAULT_BYTES_MAX);
+    valid = find_listeners(options, ret, &reason) == PST_OK;
+    if (valid && ret->count < LISTENERS_MAX && str_next_item(&names, &name) &&
+        name.length < LISTENER_NAME_MAX) {
+        struct listener_address *controller = &ret->at[ret->count];
+
+        *controller = (struct listener_address){0};
+        memcpy(controller->name, name.at, name.length);
+        if (listeners_find_protocol(options, controller->name, &controller->protocol, &reason) == PST_OK)
+            ret->count++;
+    }
+    buf_free(&reason);
+    return valid;
+}
+
 /* ---- what clients are told ---- */
 
 static int find_listener(const struct listener_addresses *addresses, const char *name)
@@ -242,7 +269,8 @@ static enum pst_status check_advertised(const struct broker_options *options,
 
         if (index < 0)
             return refuse_name(options, key, given.at[i].name, listeners, reason);
-        if (listener_host_is_wildcard(given.at[i].host))
+        /* as in Kafka, an empty host stands for this machine's name */
+        if (given.at[i].host[0] != '\0' && listener_host_is_wildcard(given.at[i].host))
             return options_refuse(options, key, reason,
                                   "%s: clients cannot connect to '%s'; name the host they can reach",
                                   given.at[i].name, given.at[i].host);

@@ -1,6 +1,7 @@
 /* penstockd: reads the command line, runs the broker, waits for signals. */
 #include "broker/broker.h"
 #include "broker/cmdline.h"
+#include "broker/environment.h"
 #include "broker/option_rules.h"
 #include "common/logger.h"
 #include "common/notify.h"
@@ -171,6 +172,7 @@ static int run_daemon(struct broker_options *options, int argc, char **argv)
     }
     buf_free(&messages);
     broker_announce(broker);
+    environment_announce();
     notify_service("READY=1\nSTATUS=Serving"); /* replaces the progress of a recovery */
     served = serve_broker(broker, signals, argc, argv);
     notify_service("STOPPING=1");

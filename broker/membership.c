@@ -2,6 +2,7 @@
 
 #include "broker/group/kind.h"
 #include "broker/group/offset_requests.h"
+#include "broker/initial_users.h"
 #include "broker/leader_epochs.h"
 #include "broker/log/log_dir.h"
 #include "broker/log/log_manager.h"
@@ -15,7 +16,6 @@
 #include "common/logger.h"
 #include "protocol/error_codes.h"
 
-#include <dirent.h>
 #include <semaphore.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -27,58 +27,6 @@ static bool logs_have_room(void *arg, unsigned partition_count)
     const struct broker *broker = arg;
 
     return log_manager_has_room(broker->api.logs, partition_count);
-}
-
-static bool has_metadata(const struct log_dir *dir)
-{
-    char *path;
-    bool found;
-
-    if (log_dir_is_offline(dir) || asprintf(&path, "%s/%s", log_dir_path(dir), METADATA_DIR_NAME) < 0)
-        return false;
-    found = access(path, F_OK) == 0;
-    free(path);
-    return found;
-}
-
-/* The directory that holds the metadata; a new broker takes the first.  NULL: it may be in one that is
- * offline.
- */
-static const struct log_dir *metadata_dir(const struct log_manager *logs)
-{
-    for (unsigned i = 0; i < log_manager_dir_count(logs); i++) {
-        if (has_metadata(log_manager_dir(logs, i)))
-            return log_manager_dir(logs, i);
-    }
-    return log_manager_is_complete(logs) ? log_manager_dir(logs, 0) : NULL;
-}
-
-/* A standalone broker that began a new metadata log would rename every partition that it finds to -stray. */
-static bool refuse_partitions_without_metadata(const struct log_manager *logs, struct buf *messages)
-{
-    bool found = false;
-
-    for (unsigned i = 0; i < log_manager_dir_count(logs) && !found; i++) {
-        const char *path = log_dir_path(log_manager_dir(logs, i));
-        DIR *folder = opendir(path);
-        const struct dirent *entry;
-        struct str topic;
-        int32_t partition;
-
-        if (folder == NULL)
-            continue;
-        while (!found && (entry = readdir(folder)) != NULL)
-            found = (entry->d_type == DT_DIR || entry->d_type == DT_UNKNOWN) &&
-                    log_dir_name_parse(str_of(entry->d_name), &topic, &partition);
-        if (found)
-            buf_printf(messages,
-                       "error: log.dirs: %s has the partition %s, but no directory has " METADATA_DIR_NAME
-                       ". Restore that folder, or move it here from Kafka's metadata.log.dir. For a new "
-                       "broker, use an empty directory\n",
-                       path, entry->d_name);
-        closedir(folder);
-    }
-    return found;
 }
 
 /* Earlier releases were alone whatever the options said, and a directory keeps the promises made in it. */
@@ -99,7 +47,6 @@ static void stay_alone(struct broker *broker, const char *dir)
 
 static enum pst_status open_broker_metadata(struct broker *broker, struct buf *messages)
 {
-    const struct log_dir *dir = metadata_dir(broker->api.logs);
     struct metadata_settings settings = {
         .clock = broker->log_env.clock,
         .files = broker->log_env.files,
@@ -113,18 +60,13 @@ static enum pst_status open_broker_metadata(struct broker *broker, struct buf *m
         .options = broker->options,
     };
     char *text = NULL;
-    enum pst_status status;
+    enum pst_status status = metadata_home_open(&broker->metadata_home, broker->options, broker->api.logs,
+                                                broker->cluster.peers == NULL, messages);
 
-    if (dir == NULL) {
-        buf_append_text(messages,
-                        "error: log.dirs: the metadata may be in a directory that cannot be used\n");
-        return PST_OFFLINE;
-    }
-    if (broker->cluster.peers == NULL && !has_metadata(dir) &&
-        refuse_partitions_without_metadata(broker->api.logs, messages))
-        return PST_INVALID;
-    settings.dir = log_dir_path(dir);
-    settings.directory = log_dir_id(dir);
+    if (status != PST_OK)
+        return status;
+    settings.dir = log_dir_path(broker->metadata_home.dir);
+    settings.directory = log_dir_id(broker->metadata_home.dir);
     if (broker->cluster.peers != NULL && metadata_was_alone(settings.dir, broker->api.node_id))
         stay_alone(broker, settings.dir);
     settings.peers = broker->api.peers = broker->cluster.peers;
@@ -408,7 +350,6 @@ static void register_broker(struct metadata_start *start)
 {
     struct metadata_registration *registration = &start->registration;
     struct broker *broker = start->broker;
-    const struct log_dir *home = metadata_dir(broker->api.logs);
 
     *registration = (struct metadata_registration){
         .endpoints = start->endpoints,
@@ -416,7 +357,7 @@ static void register_broker(struct metadata_start *start)
         .rack = broker->options->broker_rack[0] == '\0' ? str_null() : str_of(broker->options->broker_rack),
         .unclean = !log_manager_was_closed(broker->api.logs),
         .previous_broker_epoch = log_manager_last_broker_epoch(broker->api.logs)};
-    if (home == NULL || fstat(log_dir_descriptor(home), &registration->lock) != 0)
+    if (fstat(log_dir_descriptor(broker->metadata_home.dir), &registration->lock) != 0)
         registration->lock = (struct stat){0};
     network_fill_ports(&broker->network);
     for (unsigned i = 0; i < broker->network.advertised.count; i++) {
@@ -445,6 +386,8 @@ static void run_metadata_start(struct worker_job *job)
     enum pst_status status = open_broker_metadata(broker, start->messages);
     const struct metadata_image *image;
 
+    if (status == PST_OK)
+        status = initial_users_create(broker->options, broker->api.metadata, start->messages);
     if (status != PST_OK) {
         end_metadata_start(start, status);
         return;

@@ -8,7 +8,6 @@
 #include "common/logger.h"
 #include "common/memory.h"
 
-#include <sched.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -21,17 +20,9 @@ static void turn_end(void *arg)
 }
 
 /* A loop more than there are processors would only mean that a record wakes two threads on its way. */
-static long processors_allowed(void)
-{
-    cpu_set_t allowed;
-
-    return sched_getaffinity(0, sizeof allowed, &allowed) == 0 ? CPU_COUNT(&allowed)
-                                                               : sysconf(_SC_NPROCESSORS_ONLN);
-}
-
 static unsigned loops_wanted(const struct broker_options *options)
 {
-    long count = options->num_network_threads > 0 ? options->num_network_threads : processors_allowed();
+    long count = options->num_network_threads > 0 ? options->num_network_threads : cpu_count_allowed();
 
     return count > LOOPS_MAX ? LOOPS_MAX : (unsigned)count;
 }
@@ -191,7 +182,7 @@ static enum pst_status open_encryption(struct network *network, struct buf *mess
     const struct broker_options *options = network->api->options;
     enum pst_status status =
         certificates_new(options, &network->listen, &network->api->certificates, messages);
-    long threads = processors_allowed() / 4;
+    long threads = cpu_count_allowed() / 4;
 
     for (unsigned i = 0; i < network->listen.count && status == PST_OK; i++)
         if (listener_encrypts(&network->listen.at[i]) && network->handshakes == NULL)

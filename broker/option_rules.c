@@ -1,7 +1,9 @@
 #include "broker/option_rules.h"
 
 #include "broker/cluster_options.h"
+#include "broker/initial_users.h"
 #include "broker/listener_rules.h"
+#include "broker/log/meta_properties.h"
 #include "broker/security/certificates.h"
 #include "broker/security/logins.h"
 
@@ -206,6 +208,18 @@ static enum pst_status check_cordoned(const struct broker_options *options, stru
     return options_check_cordoned(options, str_of(options->cordoned_log_dirs), reason);
 }
 
+static enum pst_status check_cluster_id(const struct broker_options *options, struct buf *reason)
+{
+    const char *id = options->cluster_id;
+    size_t length = strspn(id, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.+/=");
+
+    if (id[length] == '\0' && length <= CLUSTER_ID_LENGTH_MAX)
+        return PST_OK;
+    return options_refuse(options, "penstock.cluster.id", reason,
+                          "a cluster id (CLUSTER_ID) has at most %d letters, digits and characters of -_.+/=",
+                          CLUSTER_ID_LENGTH_MAX);
+}
+
 /* Which algorithms the kernel has only a socket can tell. */
 static enum pst_status check_congestion_control(const struct broker_options *options, struct buf *reason)
 {
@@ -226,8 +240,9 @@ static enum pst_status check_congestion_control(const struct broker_options *opt
 
 /* Each appends its reason to `reason`, from the key on. */
 static enum pst_status (*const checks[])(const struct broker_options *options, struct buf *reason) = {
-    check_listeners, check_authorizer, check_super_users,        check_http_listener,
-    check_log_dirs,  check_cordoned,   check_congestion_control, cluster_options_check,
+    check_listeners,  check_authorizer,    check_super_users,        check_http_listener,
+    check_log_dirs,   check_cordoned,      check_congestion_control, cluster_options_check,
+    check_cluster_id, initial_users_check,
 };
 
 /* What can log in is known to those who let it: they are made for a trial. */

@@ -33,6 +33,8 @@ enum option_flags {
     MECHANISM_ONLY = PER_MECHANISM | 4096,     /* it counts nowhere else */
     ONE_BROKER = DYNAMIC | 8192,               /* altered for one broker, never for all */
     STORE = ONE_BROKER | PER_LISTENER | 16384, /* of keys and certificates: altered for one listener of it */
+
+    NO_EFFECT = 1 << 20, /* only shown to clients; kafka_keys.def says why */
 };
 
 struct option_row {

@@ -20,7 +20,9 @@ struct broker_options {
     unsigned listener_setting_count;
     struct written_text *written;
     unsigned written_count;
-    bool strict_providers; /* references count only if the file has config.providers */
+    uint8_t set_by_synonym; /* bit i: synonym i of options_set.c gave the value; not copied */
+    bool names_zookeeper;   /* zookeeper.connect was given */
+    bool strict_providers;  /* references count only if the file has config.providers */
 };
 #undef OPTION
 

@@ -95,30 +95,29 @@ static void warn_unknown(const char *key, const char *where, struct buf *message
     buf_put_u8(messages, '\n');
 }
 
-/* What Kafka's key means here, also as one that a listener or a mechanism has of its own. */
-static enum kafka_key_use use_of(const char *key, struct str value, const char **ret_reason)
+/* The verdict on one of Kafka's keys, which may belong to a listener or a mechanism; NULL: there is none. */
+static const struct kafka_key *find_verdict(const char *key)
 {
-    enum kafka_key_use use = kafka_key_use(key, value, ret_reason);
+    const struct kafka_key *found = NULL;
 
-    for (const char *base = listener_in(key); base != NULL && use == KAFKA_KEY_UNKNOWN;
-         base = after_dot(base))
-        use = kafka_key_use(base, value, ret_reason);
-    return use;
+    if (listener_in(key) == NULL)
+        return kafka_key_find(key);
+    for (const char *base = after_dot(listener_in(key)); base != NULL; base = after_dot(base)) {
+        const struct kafka_key *row = kafka_key_find(base);
+
+        if (row != NULL && (found == NULL || row->verdict > found->verdict))
+            found = row;
+    }
+    return found;
 }
 
-/* PST_INVALID: the key restricts clients, and ignoring it would let them in. */
-static enum pst_status tell_use(const char *key, struct str value, const char *where, struct buf *messages,
-                                enum kafka_key_use *ret)
+/* A few options are kept only so that DescribeConfigs can show them. */
+static void report_unused_option(const struct broker_options *options, const struct option_row *row,
+                                 const struct option_source *source, struct buf *messages)
 {
-    const char *reason;
-
-    *ret = use_of(key, value, &reason);
-    if (*ret == KAFKA_KEY_IDLE)
-        buf_printf(messages, "warning: %s: %s is %s\n", where, key, reason);
-    if (*ret != KAFKA_KEY_REFUSED)
-        return PST_OK;
-    buf_printf(messages, "error: %s: %s=%.*s: %s\n", where, key, STR_FORMAT(value), reason);
-    return PST_INVALID;
+    if ((row->flags & NO_EFFECT) != 0 && !options->strict_providers)
+        buf_printf(messages, "note: %s: %s has no effect: %s\n", source->where, source->key,
+                   kafka_key_find(row->key)->reason);
 }
 
 static void warn_mechanism_only(const struct option_row *row, const struct option_source *source,
@@ -203,6 +202,7 @@ static enum pst_status set_row(struct broker_options *options, const struct opti
         return status;
     options_store(options, row, value);
     options_mark_set(options, row, true);
+    report_unused_option(options, row, source, messages);
     if ((row->flags & MECHANISM_ONLY) == MECHANISM_ONLY && value.text[0] != '\0')
         warn_mechanism_only(row, source, messages);
     return PST_OK;
@@ -250,6 +250,21 @@ const struct option_row *options_find_base(const char *key)
     return listener == NULL ? options_find(key) : row_of_listener_key(listener, &has_mechanism);
 }
 
+/* An older name yields to the current one, but overrides an earlier use of itself. */
+static enum pst_status set_by_synonym(struct broker_options *options, size_t index,
+                                      const struct option_source *source, struct buf *messages)
+{
+    const struct option_row *row = options_find(synonyms[index].of);
+
+    if (options_is_set(options, row) && (options->set_by_synonym & 1u << index) == 0) {
+        buf_printf(messages, "warning: %s: %s is without effect beside %s\n", source->where, source->key,
+                   row->key);
+        return PST_OK;
+    }
+    options->set_by_synonym |= (uint8_t)(1u << index);
+    return set_row(options, row, source, messages);
+}
+
 enum pst_status options_set(struct broker_options *options, const char *key, const char *value,
                             const char *where, struct buf *messages)
 {
@@ -258,26 +273,25 @@ enum pst_status options_set(struct broker_options *options, const char *key, con
     bool has_mechanism = false;
     const struct option_row *row =
         listener == NULL ? options_find(key) : row_of_listener_key(listener, &has_mechanism);
-    enum kafka_key_use use;
+    const struct kafka_key *verdict;
 
     if (strncmp(key, CONFIG_PROVIDERS_KEY, strlen(CONFIG_PROVIDERS_KEY)) == 0)
         return keep_provider_setting(options, key, option_trim(source.text));
-    if (tell_use(key, option_trim(source.text), where, messages, &use) != PST_OK)
-        return PST_INVALID;
+    for (size_t i = 0; i < sizeof synonyms / sizeof synonyms[0]; i++) {
+        if (strcmp(key, synonyms[i].of) == 0)
+            options->set_by_synonym &= (uint8_t) ~(1u << i);
+        if (strcmp(key, synonyms[i].key) == 0)
+            return set_by_synonym(options, i, &source, messages);
+    }
     if (row != NULL)
         return listener != NULL ? set_of_listener(options, row, has_mechanism, &source, messages)
                                 : set_row(options, row, &source, messages);
-    for (size_t i = 0; i < sizeof synonyms / sizeof synonyms[0]; i++) {
-        if (strcmp(key, synonyms[i].key) != 0)
-            continue;
-        row = options_find(synonyms[i].of);
-        if (!options_is_set(options, row))
-            return set_row(options, row, &source, messages);
-        buf_printf(messages, "warning: %s: %s is without effect beside %s\n", where, key, row->key);
-        return PST_OK;
-    }
-    if (use == KAFKA_KEY_UNKNOWN)
-        warn_unknown(key, where, messages);
+    if (strcmp(key, "zookeeper.connect") == 0)
+        options->names_zookeeper = option_trim(source.text).length > 0;
+    verdict = find_verdict(key);
+    if (verdict != NULL)
+        return kafka_key_report(verdict, key, option_trim(source.text), where, messages);
+    warn_unknown(key, where, messages);
     return PST_OK;
 }
 

@@ -14,7 +14,8 @@ enum token_kind {
 struct jaas_reader {
     struct str left;
     const char *start;
-    char *to; /* texts are decoded to here; they never get longer */
+    bool is_file; /* errors name a line */
+    char *to;     /* texts are decoded to here; they never get longer */
     /* the token */
     enum token_kind kind;
     const char *at;
@@ -167,7 +168,14 @@ static bool is_character(const struct jaas_reader *reader, char c)
 
 static enum pst_status refuse_jaas(const struct jaas_reader *reader, const char *problem, struct buf *reason)
 {
-    buf_printf(reason, "%s (at character %zu)", problem, (size_t)(reader->at - reader->start) + 1);
+    size_t line = 1;
+
+    for (const char *at = reader->start; at < reader->at; at++)
+        line += *at == '\n';
+    if (reader->is_file)
+        buf_printf(reason, "%s (in line %zu)", problem, line);
+    else
+        buf_printf(reason, "%s (at character %zu)", problem, (size_t)(reader->at - reader->start) + 1);
     return PST_INVALID;
 }
 
@@ -214,26 +222,38 @@ static enum pst_status read_options(struct jaas_reader *reader, struct jaas_modu
     return PST_OK;
 }
 
+static size_t count_bytes(struct str text, char byte)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < text.length; i++)
+        count += text.at[i] == byte;
+    return count;
+}
+
+/* From the current token to the semicolon.  module->options has room for all. */
+static enum pst_status read_module(struct jaas_reader *reader, struct jaas_module *module, struct buf *reason)
+{
+    if (reader->kind != TOKEN_TEXT)
+        return refuse_jaas(reader, "expected the class of a login module", reason);
+    module->class_name = reader->text;
+    read_token(reader);
+    if (!is_control_flag(reader))
+        return refuse_jaas(reader, "expected \"required\" after the class of the login module", reason);
+    return read_options(reader, module, reason);
+}
+
 enum pst_status jaas_parse(struct str text, struct arena *arena, struct jaas_module *ret, struct buf *reason)
 {
     struct jaas_reader reader = {.left = text, .start = text.at, .to = arena_alloc(arena, text.length)};
-    struct jaas_module module = {.option_count = 0};
-    size_t equals = 0;
+    struct jaas_module module = {.options =
+                                     arena_array(arena, count_bytes(text, '='), sizeof *module.options)};
     enum pst_status status;
 
-    for (size_t i = 0; i < text.length; i++)
-        equals += text.at[i] == '=';
-    module.options = arena_array(arena, equals, sizeof *module.options);
     if (reader.to == NULL || module.options == NULL)
         return PST_NOMEM;
     read_token(&reader);
-    if (reader.kind != TOKEN_TEXT)
-        return refuse_jaas(&reader, "expected the class of a login module", reason);
-    module.class_name = reader.text;
-    read_token(&reader);
-    if (!is_control_flag(&reader))
-        return refuse_jaas(&reader, "expected \"required\" after the class of the login module", reason);
-    status = read_options(&reader, &module, reason);
+    status = read_module(&reader, &module, reason);
     if (status != PST_OK)
         return status;
     read_token(&reader);
@@ -250,4 +270,75 @@ struct str jaas_option(const struct jaas_module *module, const char *name)
             return module->options[i].value;
     }
     return str_null();
+}
+
+static void write_quoted(struct str text, struct buf *out)
+{
+    buf_put_u8(out, '"');
+    for (size_t i = 0; i < text.length; i++) {
+        unsigned char c = (unsigned char)text.at[i];
+
+        if (c < ' ' || c == '"' || c == '\\' || c == '$')
+            buf_printf(out, "\\%03o", c);
+        else
+            buf_put_u8(out, c);
+    }
+    buf_put_u8(out, '"');
+}
+
+void jaas_write_option(struct str name, struct str value, struct buf *out)
+{
+    write_quoted(name, out);
+    buf_put_u8(out, '=');
+    write_quoted(value, out);
+}
+
+/* From the section's name to the semicolon after its brace.  *free_options: room that no module has taken. */
+static enum pst_status read_section(struct jaas_reader *reader, struct jaas_file *file,
+                                    struct jaas_option **free_options, struct buf *reason)
+{
+    struct str section = reader->text;
+
+    if (reader->kind != TOKEN_TEXT)
+        return refuse_jaas(reader, "expected the name of a section, such as KafkaServer", reason);
+    for (size_t i = 0; i < file->entry_count; i++) {
+        if (str_equal(file->entries[i].section, section))
+            return refuse_jaas(reader, "an earlier section has the same name", reason);
+    }
+    read_token(reader);
+    if (!is_character(reader, '{'))
+        return refuse_jaas(reader, "expected \"{\" after the name of the section", reason);
+    read_token(reader);
+    do { /* an empty section of a listener must not fall back to the users of KafkaServer unnoticed */
+        struct jaas_module module = {.options = *free_options};
+
+        if (read_module(reader, &module, reason) != PST_OK)
+            return PST_INVALID;
+        *free_options += module.option_count;
+        file->entries[file->entry_count++] = (struct jaas_entry){section, module};
+        read_token(reader);
+    } while (!is_character(reader, '}'));
+    read_token(reader);
+    return is_character(reader, ';') ? PST_OK
+                                     : refuse_jaas(reader, "expected a semicolon after \"}\"", reason);
+}
+
+enum pst_status jaas_parse_file(struct str text, struct arena *arena, struct jaas_file *ret,
+                                struct buf *reason)
+{
+    struct jaas_reader reader = {
+        .left = text, .start = text.at, .is_file = true, .to = arena_alloc(arena, text.length)};
+    struct jaas_option *options = arena_array(arena, count_bytes(text, '='), sizeof *options);
+    struct jaas_file file = {.entries = arena_array(arena, count_bytes(text, ';'), sizeof *file.entries)};
+
+    if (reader.to == NULL || options == NULL || file.entries == NULL)
+        return PST_NOMEM;
+    if (text.length >= 3 && memcmp(text.at, "\xef\xbb\xbf", 3) == 0)
+        pass(&reader, 3);
+    for (read_token(&reader); reader.kind != TOKEN_END; read_token(&reader)) {
+        if (read_section(&reader, &file, &options, reason) != PST_OK)
+            return PST_INVALID;
+    }
+    *ret = file;
+    return PST_OK;
 }

@@ -1,4 +1,5 @@
-/* The value of sasl.jaas.config: one login module of Java's, and its options.
+/* The value of sasl.jaas.config: one login module of Java's, and its options.  Also JAAS files, which have
+ * such modules in named sections.
  *
  *     org.apache.kafka.common.security.plain.PlainLoginModule required username="u" password="p";
  *
@@ -8,6 +9,10 @@
 
 #include "common/arena.h"
 #include "common/buf.h"
+
+#define JAAS_PLAIN_MODULE "org.apache.kafka.common.security.plain.PlainLoginModule"
+#define JAAS_SCRAM_MODULE "org.apache.kafka.common.security.scram.ScramLoginModule"
+#define JAAS_OAUTH_MODULE "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule"
 
 struct jaas_option {
     struct str name;
@@ -26,5 +31,22 @@ MUST_CHECK enum pst_status jaas_parse(struct str text, struct arena *arena, stru
                                       struct buf *reason);
 /* Null: not set. */
 struct str jaas_option(const struct jaas_module *module, const char *name);
+/* Appends "NAME"="VALUE" so that jaas_parse reads the same bytes back.  Config providers find no reference in
+ * it. */
+void jaas_write_option(struct str name, struct str value, struct buf *out);
+
+struct jaas_entry {
+    struct str section;
+    struct jaas_module module;
+};
+
+struct jaas_file {
+    struct jaas_entry *entries; /* in the order of the file */
+    size_t entry_count;
+};
+
+/* Reads `SECTION { MODULE... };` any number of times.  Results as jaas_parse. */
+MUST_CHECK enum pst_status jaas_parse_file(struct str text, struct arena *arena, struct jaas_file *ret,
+                                           struct buf *reason);
 
 #endif

@@ -1,4 +1,4 @@
-/* How much memory there is. */
+/* How much memory and how many CPUs this process may use. */
 #ifndef PENSTOCK_COMMON_MEMORY_H
 #define PENSTOCK_COMMON_MEMORY_H
 
@@ -11,5 +11,11 @@ uint64_t memory_size_bytes(void);
 /* The smallest limit of the groups that `groups_path` (/proc/self/cgroup) names and of those above them,
  * below `mount` (/sys/fs/cgroup); UINT64_MAX: none. */
 uint64_t memory_limit_of_groups(const char *groups_path, const char *mount);
+
+/* The CPUs of the affinity mask, or fewer where a control group limits CPU time.  Reads files of the kernel.
+ * Any thread. */
+unsigned cpu_count_allowed(void);
+/* As memory_limit_of_groups, in CPUs and rounded up. */
+uint64_t cpu_limit_of_groups(const char *groups_path, const char *mount);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "broker/log/log_dir.h"
 #include "broker/log/partition_metadata.h"
+#include "broker/log/set_aside.h"
 #include "broker/log/trash.h"
 #include "broker/log/window_budget.h"
 #include "common/logger.h"
@@ -725,7 +726,7 @@ enum pst_status log_delete(struct log *log)
 
     atomic_store(&log->deleted, true);
     wait_for_jobs(log);
-    if (status == PST_OK && log->env.files->rename(log->path, to) != 0)
+    if (status == PST_OK && set_aside_rename(log->env.files, log->path, to) != 0)
         status = pst_status_of_errno(errno);
     if (status == PST_OK && log->env.trash != NULL)
         status = trash_add(log->env.trash, log->dir, to, log->config.file_delete_delay_ms);

@@ -4,6 +4,7 @@
 #include "broker/log/log_manager_internal.h"
 #include "broker/log/partition_dirs.h"
 #include "broker/log/partition_metadata.h"
+#include "broker/log/set_aside.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -120,7 +121,7 @@ static void set_aside(struct log_manager *manager, struct log_dir *dir, const ch
     char *to = log_dir_aside(path, "-stray");
     char text[1024];
 
-    if (to != NULL && manager->env.files->rename(path, to) == 0)
+    if (to != NULL && set_aside_rename(manager->env.files, path, to) == 0)
         snprintf(text, sizeof text, "partition %s was renamed to %s: %s", strrchr(path, '/') + 1,
                  strrchr(to, '/') + 1, reason);
     else

@@ -1,7 +1,7 @@
 # One broker with a disk of its own: kubectl apply -f penstock.yaml
 #
 # Clients of any namespace find it at penstock.NAMESPACE:9092.  The image comes from `make image`: load it into your registry
-# and name it here.  Whoever reaches port 9092 may read and write everything, unless a login is set up: see penstockd(8).
+# and name it here.  Whoever reaches port 9092 may read and write everything, unless a login is set up: see docs/containers.md.
 apiVersion: v1
 kind: Service
 metadata:
@@ -29,7 +29,6 @@ spec:
       labels: {app: penstock}
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9644"}
     spec:
-      # the variables that Kubernetes makes for a service called "kafka" would be read as options
       enableServiceLinks: false
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 300
@@ -46,6 +45,14 @@ spec:
           env:
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # the names under which Prometheus and browsers may reach port 9644
+            - name: KAFKA_PENSTOCK_HTTP_HOSTS
+              value: >-
+                penstock.$(NAMESPACE), penstock.$(NAMESPACE).svc, penstock.$(NAMESPACE).svc.cluster.local,
+                $(POD).penstock, $(POD).penstock.$(NAMESPACE), $(POD).penstock.$(NAMESPACE).svc,
+                $(POD).penstock.$(NAMESPACE).svc.cluster.local
             - name: KAFKA_ADVERTISED_LISTENERS
               value: PLAINTEXT://penstock.$(NAMESPACE):9092
           ports:

@@ -12,6 +12,8 @@ from typing import Any
 HERE = os.path.dirname(os.path.abspath(__file__))
 BUSYBOX = "/bin/busybox"
 USER = 65532
+DATA_FOLDERS = ["var/lib/penstock", "var/lib/kafka", "var/lib/kafka/data", "bitnami", "bitnami/kafka", "bitnami/kafka/data",
+                "tmp/kraft-combined-logs", "tmp/kafka-logs"]  # this image's, then Confluent's, Bitnami's and Apache's
 DATE = int(os.environ.get("SOURCE_DATE_EPOCH", "0"))  # the same programs make the same image
 MACHINES = {62: "amd64", 183: "arm64"}  # e_machine of an ELF file
 
@@ -97,7 +99,8 @@ def daemon_layer(programs: str) -> bytes:
     for path in ("etc", "etc/penstock", "usr", "usr/bin", "var", "var/lib"):
         layer.folder(path)
     layer.folder("tmp", 0o1777)
-    layer.folder("var/lib/penstock", 0o750, USER)
+    for path in DATA_FOLDERS:  # a new volume inherits the mode, and the container may run as any user
+        layer.folder(path, 0o777, USER)
     layer.file("etc/passwd", b"root:x:0:0::/:\npenstock:x:%d:%d::/var/lib/penstock:\n" % (USER, USER))
     layer.file("etc/group", b"root:x:0:\npenstock:x:%d:\n" % USER)
     layer.file("etc/nsswitch.conf", b"hosts: files dns\n")
@@ -109,8 +112,10 @@ def daemon_layer(programs: str) -> bytes:
 def testcontainers_layer() -> bytes:
     """A shell, and what the start script of Testcontainers' KafkaContainer looks for."""
     layer = Layer()
-    for path in ("bin", "etc/kafka", "etc/kafka/docker"):
+    for path in ("bin", "etc/kafka", "etc/kafka/docker", "etc/confluent"):
         layer.folder(path)
+    layer.folder("etc/confluent/docker", 0o777)  # the start scripts write here
+    layer.link("etc/confluent/docker/run", "../../kafka/docker/run")
     layer.file("bin/busybox", read(BUSYBOX), 0o755)
     for name in subprocess.run([BUSYBOX, "--list"], check=True, capture_output=True, text=True).stdout.split():
         if name != "busybox":
@@ -126,7 +131,8 @@ def main(programs: str, version: str, path: str) -> None:
     config: dict[str, Any] = {
         "User": "%d:%d" % (USER, USER),
         "ExposedPorts": {"9092/tcp": {}, "9644/tcp": {}},
-        "Env": ["PATH=/usr/bin:/bin", "PENSTOCK_DEFAULT_LOG_DIRS=/var/lib/penstock", "PENSTOCK_DEFAULT_LISTENERS=PLAINTEXT://:9092",
+        "Env": ["PATH=/usr/bin:/bin", "PENSTOCK_IMAGE_ROOT=/",
+                "PENSTOCK_DEFAULT_LOG_DIRS=/var/lib/penstock", "PENSTOCK_DEFAULT_LISTENERS=PLAINTEXT://:9092",
                 "PENSTOCK_DEFAULT_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092",
                 "PENSTOCK_DEFAULT_PENSTOCK_HTTP_LISTENER=http://:9644"],
         "Volumes": {"/var/lib/penstock": {}},

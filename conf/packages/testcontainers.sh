@@ -1,7 +1,4 @@
 #!/bin/sh
-# Starts the daemon as Apache Kafka's image starts Kafka, and says what Testcontainers waits for once clients are served.
-{
-    until wget -q -O /dev/null http://127.0.0.1:9644/health/ready 2>/dev/null; do sleep 0.05; done
-    echo "Transitioning from RECOVERY to RUNNING"
-} &
+# Starts the daemon where Apache's and Confluent's images start Kafka.  Testcontainers waits for these words of Kafka's log.
+export PENSTOCK_READY_TEXT="Transitioning from RECOVERY to RUNNING: Kafka Server started"
 exec penstockd --environment

@@ -72,6 +72,30 @@ static void no_limit_is_none(void **state)
     assert_true(memory_size_bytes() > 0);
 }
 
+static uint64_t cpus(const char *groups)
+{
+    put("groups", groups);
+    return cpu_limit_of_groups(path_in(dir, "groups"), dir);
+}
+
+static void a_cpu_quota_is_rounded_up_to_whole_cpus(void **state)
+{
+    (void)state;
+    put("cpu.max", "max 100000\n");
+    assert_true(cpus("0::/\n") == UINT64_MAX);
+    put("cpu.max", "250000 100000\n");
+    assert_int_equal(cpus("0::/\n"), 3);
+    put("cpu.max", "10000 100000\n");
+    assert_int_equal(cpus("0::/\n"), 1);
+    folder("cpu");
+    put("cpu/cpu.cfs_period_us", "100000\n");
+    put("cpu/cpu.cfs_quota_us", "-1\n");
+    assert_true(cpus("5:cpu,cpuacct:/docker/1\n") == UINT64_MAX);
+    put("cpu/cpu.cfs_quota_us", "200000\n");
+    assert_int_equal(cpus("5:cpu,cpuacct:/docker/1\n"), 2);
+    assert_true(cpus("5:cpuset:/docker/1\n") == UINT64_MAX);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -80,6 +104,7 @@ int main(void)
         TEST(the_smallest_limit_on_the_way_up_counts),
         TEST(a_container_sees_its_limit_at_the_root),
         TEST(no_limit_is_none),
+        TEST(a_cpu_quota_is_rounded_up_to_whole_cpus),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -33,13 +33,24 @@ static int teardown(void **state)
     return 0;
 }
 
+static enum pst_status read_all(struct fixture *fixture, char *const *variables)
+{
+    struct environment *environment = environment_new(variables, &fixture->options, &fixture->messages);
+    enum pst_status status;
+
+    assert_non_null(environment);
+    status = environment_read(environment);
+    environment_free(environment);
+    return status;
+}
+
 /* What was said, until the next call. */
 static const char *read_one(struct fixture *fixture, const char *variable, enum pst_status expected)
 {
     char *const variables[] = {(char *)variable, NULL};
 
     buf_reset(&fixture->messages);
-    assert_int_equal(environment_read(variables, &fixture->options, &fixture->messages), expected);
+    assert_int_equal(read_all(fixture, variables), expected);
     buf_put_u8(&fixture->messages, 0);
     return (const char *)fixture->messages.at;
 }
@@ -58,18 +69,32 @@ static void a_name_becomes_a_key_by_kafkas_rule(void **state)
     assert_non_null(strstr(read_one(fixture, "KAFKA_A__B_C___D____E=1", PST_OK), "a_b.c-d-.e"));
 }
 
+static void single_underscores_find_the_listener_and_the_mechanism(void **state)
+{
+    static const char *const keys[] = {
+        "listener.name.sasl_ssl.ssl.client.auth", "listener.name.my.ssl.client.auth",
+        "listener.name.my_ssl.ssl.keystore.type", "listener.name.my_ssl.scram-sha-512.sasl.jaas.config"};
+    struct fixture *fixture = *state;
+    char *const variables[] = {"KAFKA_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH=required",
+                               "KAFKA_LISTENER_NAME_MY_SSL_CLIENT_AUTH=required",
+                               "KAFKA_CFG_LISTENER_NAME_MY_SSL_SSL_KEYSTORE_TYPE=PEM",
+                               "KAFKA_LISTENER_NAME_MY_SSL_SCRAM_SHA_512_SASL_JAAS_CONFIG=x",
+                               "KAFKA_LISTENERS=MY://:1,MY_SSL://:2",
+                               NULL};
+
+    assert_int_equal(read_all(fixture, variables), PST_OK);
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++)
+        assert_non_null(options_find_listener_setting(&fixture->options, str_of(keys[i])));
+}
+
 static void variables_of_others_are_left_alone(void **state)
 {
     static const char *const names[] = {
         "HOME=/",
         "PENSTOCK_LOG_RETENTION_MS=1",
-        "KAFKA_VERSION=4.3.1",
-        "KAFKA_OPTS=-Dx=y",
-        "KAFKA_HEAP_OPTS=-Xmx1g",
-        "KAFKA_JVM_PERFORMANCE_OPTS=-server",
-        "KAFKA_JMX_PORT=9999",
-        "KAFKA_LOG4J_ROOT_LOGLEVEL=INFO",
-        "KAFKA_TOOLS_LOG4J_LOGLEVEL=INFO",
+        "KAFKA_PORT=tcp://10.0.0.1:9092",
+        "KAFKA_PORT_9092_TCP_ADDR=10.0.0.1",
+        "KAFKA_UI_SERVICE_HOST=10.0.0.2",
         "KAFKA_WITHOUT_VALUE",
     };
 
@@ -84,7 +109,7 @@ static void every_bad_value_is_named_by_its_variable(void **state)
                                NULL};
     const char *text;
 
-    assert_int_equal(environment_read(variables, &fixture->options, &fixture->messages), PST_INVALID);
+    assert_int_equal(read_all(fixture, variables), PST_INVALID);
     buf_put_u8(&fixture->messages, 0);
     text = (const char *)fixture->messages.at;
     assert_non_null(strstr(text, "KAFKA_NUM_PARTITIONS"));
@@ -97,6 +122,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(a_name_becomes_a_key_by_kafkas_rule),
+        TEST(single_underscores_find_the_listener_and_the_mechanism),
         TEST(variables_of_others_are_left_alone),
         TEST(every_bad_value_is_named_by_its_variable),
     };

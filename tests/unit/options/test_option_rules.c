@@ -204,19 +204,19 @@ static void a_cluster_is_joined_by_its_controllers(void **state)
 static void what_restricts_clients_is_not_dropped(void **state)
 {
     static const struct row refused[] = {
-        {"create.topic.policy.class.name=org.example.Policy", "delete the line"},
-        {"alter.config.policy.class.name=org.example.Policy", "delete the line"},
+        {"create.topic.policy.class.name=org.example.Policy", "delete the setting"},
+        {"alter.config.policy.class.name=org.example.Policy", "delete the setting"},
         {"security.inter.broker.protocol=SASL_SSL", "no listener is named SASL_SSL; there are PLAINTEXT"},
-        {"principal.builder.class=org.example.Names", "delete the line"},
-        {"listener.name.inside.principal.builder.class=org.example.Names", "delete the line"},
+        {"principal.builder.class=org.example.Names", "delete the setting"},
+        {"listener.name.inside.principal.builder.class=org.example.Names", "delete the setting"},
     };
     static const struct row taken[] = {
         {"authorizer.class.name=\nsuper.users= \nssl.client.auth=none", ""},
         {"security.inter.broker.protocol=PLAINTEXT", ""},
         {"process.roles=broker,controller\ncontroller.listener.names=CONTROLLER", ""},
-        {"ssl.keystore.location=/k.jks\nsasl.enabled.mechanisms=SCRAM-SHA-512\nssl.protocol=TLS", ""},
-        {"sasl.kerberos.service.name=kafka", "sasl.kerberos.service.name is without effect"},
-        {"delegation.token.secret.key=x", "delegation.token.secret.key is without effect"},
+        {"ssl.keystore.location=/k.jks\nsasl.enabled.mechanisms=SCRAM-SHA-512\nssl.provider=SunJSSE", ""},
+        {"sasl.kerberos.service.name=kafka", "sasl.kerberos.service.name has no effect"},
+        {"delegation.token.secret.key=x", "delegation.token.secret.key has no effect"},
         {"default.replication.factor=3", "default.replication.factor=3 counts as 1"},
         {"log.retention.hour=5", "did you mean 'log.retention.hours'?"},
     };
@@ -266,6 +266,7 @@ static void an_open_broker_is_warned_of_once(void **state)
 #define OPEN "from another machine may read, write and delete everything"
 #define ACLS "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
     static const struct row taken[] = {
+        {ACLS "listeners=A://:0\nallow.everyone.if.no.acl.found=true", "everything that has no ACL"},
         {"listeners=A://:0,B://10.0.0.1:0", "whoever reaches A " OPEN},
         {"listeners=A://localhost:0,B://0.0.0.0:0", "whoever reaches B " OPEN},
         {"listeners=A://localhost:0,B://127.1.2.3:0,C://[::1]:0", ""},

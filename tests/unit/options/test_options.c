@@ -114,12 +114,17 @@ static void every_default_may_be_given(void **state)
     unsigned count;
     const struct option_row *rows = options_rows(&count);
     struct buf value;
+    const char *said;
 
     for (unsigned i = 0; i < count; i++) {
         buf_init(&value, MESSAGES_BYTES_MAX);
         options_format_default(&rows[i], &value);
         buf_put_u8(&value, 0);
-        assert_string_equal(set(*state, rows[i].key, (const char *)value.at, PST_OK), "");
+        said = set(*state, rows[i].key, (const char *)value.at, PST_OK);
+        if ((rows[i].flags & NO_EFFECT) != 0)
+            assert_non_null(strstr(said, "has no effect"));
+        else
+            assert_string_equal(said, "");
         buf_free(&value);
     }
 }

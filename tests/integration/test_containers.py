@@ -1,0 +1,223 @@
+"""Set-ups written for Apache's, Confluent's and Bitnami's images: variables, mounted files, users and certificates.
+
+A temporary directory stands for the container's root.  test_image.py runs the image itself."""
+import re, shutil
+from penstock import *
+
+JAAS = "org.apache.kafka.common.security.plain.PlainLoginModule required"
+SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required"
+STORES = "tests/vectors/tls/"
+CERTS = os.path.join(TMP, "certs")
+
+
+class Container(Broker):
+    count = 0
+
+    def __init__(self, files=(), **variables):
+        Container.count += 1
+        super().__init__("root%d" % Container.count)
+        self.environment = {k: v for k, v in os.environ.items() if k.endswith("SAN_OPTIONS")}
+        self.environment.update(PENSTOCK_IMAGE_ROOT=self.dir, PENSTOCK_DEFAULT_LOG_DIRS="/var/lib/penstock",
+                                PENSTOCK_DEFAULT_LISTENERS="PLAINTEXT://127.0.0.1:0", PENSTOCK_DEFAULT_PENSTOCK_HTTP_LISTENER="",
+                                **variables)
+        for path, content in dict(files).items():
+            self.mount(path, content)
+
+    def mount(self, path, content):
+        os.makedirs(os.path.dirname(self.dir + path), exist_ok=True)
+        with open(self.dir + path, "wb") as f:
+            f.write(content if isinstance(content, bytes) else content.encode())
+
+    def command(self, port=0):
+        return [os.path.join(BUILD, "penstockd"), "--environment"]
+
+    def check(self):
+        return subprocess.run(self.command() + ["--check-config"], env=self.environment, capture_output=True, text=True, timeout=60)
+
+    def is_refused(self, reason):
+        result = self.check()
+        assert result.returncode == 2 and reason in result.stderr, result
+        return result.stderr
+
+    def admits(self, listener=None, **settings):
+        port = self.port_of(listener) if listener else self.port
+        options = [word for key, value in settings.items() for word in ("-X", "%s=%s" % (key.replace("_", "."), value))]
+        return subprocess.run([os.path.join(BUILD, "penstock"), "cluster", "ping", "-b", "127.0.0.1:%d" % port, *options],
+                              capture_output=True, timeout=60).returncode == 0
+
+    def logs_in(self, user, password, mechanism="PLAIN", listener=None):
+        return self.admits(listener, security_protocol="SASL_PLAINTEXT", sasl_mechanism=mechanism, sasl_username=user,
+                           sasl_password=password)
+
+    def cluster_id(self, folder="/var/lib/penstock"):
+        with open(self.dir + folder + "/meta.properties") as f:
+            return dict(line.strip().split("=", 1) for line in f if "=" in line)["cluster.id"]
+
+
+def read(path):
+    with open(path, "rb") as f:
+        return f.read()
+
+
+def is_closed_to_anonymous(container):
+    try:
+        container.client().create_topic("t")
+    except Closed:
+        return True
+    return False
+
+
+def a_jaas_file_gives_each_listener_its_users():
+    file = '\ufeff// users\r\nKafkaServer {\r\n %s\r\n user_alice="a \\"$1" /* user_old="o" */;\r\n %s;\r\n};\r\n' % (JAAS, SCRAM) + \
+           'inner.KafkaServer { %s user_node="n"; };\nClient { org.example.Other required a="${b}"; };' % JAAS
+    container = Container({"/etc/kafka/secrets/jaas.conf": file},
+                          KAFKA_OPTS="-Xss1m -Djava.security.auth.login.config=/etc/kafka/secrets/jaas.conf",
+                          KAFKA_LISTENERS="OUTER://127.0.0.1:0,INNER://127.0.0.1:0,OWN://127.0.0.1:0",
+                          KAFKA_LISTENER_SECURITY_PROTOCOL_MAP="OUTER:SASL_PLAINTEXT,INNER:SASL_PLAINTEXT,OWN:SASL_PLAINTEXT",
+                          KAFKA_LISTENER_NAME_OWN_PLAIN_SASL_JAAS_CONFIG=JAAS + ' user_own="o";',
+                          KAFKA_SASL_ENABLED_MECHANISMS="PLAIN,SCRAM-SHA-256").start()
+    wait_for(lambda: container.text().count("daemon.ready") == 3, "all listeners")
+    users = {"OUTER": ("alice", 'a "$1'), "INNER": ("node", "n"), "OWN": ("own", "o")}
+    for listener in users:
+        for home, user in users.items():
+            assert container.logs_in(*user, listener=listener) == (home == listener), (listener, user)
+    assert not container.logs_in("old", "o") and is_closed_to_anonymous(container)
+    container.stop()
+    for text, reason in (('KafkaServer {\n%s user_a="hush"\n};' % JAAS, "in line 3"),
+                         ('KafkaServer { %s user_a="${hush}"; };' % JAAS, "no Java properties"),
+                         ('KafkaServer { org.example.Ldap required a="hush"; };', "PLAIN needs its users"),
+                         ('KafkaServer { %s user_a="hush"; }; inner.KafkaServer { };' % JAAS, "expected the class")):
+        container.mount("/etc/kafka/secrets/jaas.conf", text)
+        assert "hush" not in container.is_refused(reason)
+    os.remove(container.dir + "/etc/kafka/secrets/jaas.conf")
+    container.is_refused("cannot be read")
+
+
+def apaches_file_names_and_credentials_open_the_stores():
+    secrets = {"key.jks": read(STORES + "ec-key.jks"), "trust.jks": read(STORES + "trust.jks"), "store": "store-secret\r\n",
+               "key": "key-secret\n"}
+    container = Container({"/etc/kafka/secrets/" + name: content for name, content in secrets.items()},
+                          KAFKA_ADVERTISED_LISTENERS="SSL://localhost:9093", KAFKA_SSL_CLIENT_AUTH="required",
+                          KAFKA_SSL_KEYSTORE_FILENAME="key.jks", KAFKA_SSL_KEYSTORE_CREDENTIALS="store", KAFKA_SSL_KEY_CREDENTIALS="key",
+                          KAFKA_SSL_TRUSTSTORE_FILENAME="trust.jks", KAFKA_SSL_TRUSTSTORE_CREDENTIALS="store")
+    assert container.check().returncode == 0, container.check()
+    for option in ("-Dcom.sun.net.ssl.checkRevocation=true", "-Xmx1g '-Djdk.tls.disabledAlgorithms=a, b'", "-Djavax.net.ssl.trustStore=/t"):
+        container.environment["JAVA_TOOL_OPTIONS"] = option
+        container.is_refused("then delete the option")
+    del container.environment["JAVA_TOOL_OPTIONS"]
+    container.mount("/etc/kafka/secrets/key", "wrong")
+    container.is_refused("password")
+    os.remove(container.dir + "/etc/kafka/secrets/key")
+    container.is_refused("KAFKA_SSL_KEY_CREDENTIALS: cannot read")
+
+
+def bitnamis_users_log_in_with_every_mechanism():
+    container = Container({"/run/secrets/passwords": 'one,t"wo\n'},
+                          KAFKA_CFG_LISTENERS="CLIENT://127.0.0.1:0,INTERNAL://127.0.0.1:0,CONTROLLER://:9093",
+                          KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP="CLIENT:SASL_PLAINTEXT,INTERNAL:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+                          KAFKA_CLIENT_USERS="alice,bob@example.org", KAFKA_CLIENT_PASSWORDS_FILE="/run/secrets/passwords",
+                          KAFKA_INTER_BROKER_USER="node", KAFKA_INTER_BROKER_PASSWORD="three").start()
+    wait_for(lambda: container.text().count("daemon.ready") == 2, "both listeners")
+    for mechanism in ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"):
+        assert container.logs_in("alice", "one", mechanism) and container.logs_in("bob@example.org", 't"wo', mechanism), mechanism
+        assert not container.logs_in("user", "bitnami", mechanism)
+    assert container.logs_in("node", "three", listener="INTERNAL") and not container.logs_in("node", "three")
+    assert is_closed_to_anonymous(container)
+    container.mount("/run/secrets/passwords", 'new,t"wo')
+    container.restart()
+    assert container.logs_in("alice", "new") and container.logs_in("alice", "one", "SCRAM-SHA-512")
+    assert container.text().count("is not this user's SCRAM password") == 1, container.text()
+    container.stop()
+    container.mount("/run/secrets/passwords", "one")
+    container.is_refused("one password for each")
+    Container(KAFKA_CFG_LISTENERS="SASL_PLAINTEXT://:9092").is_refused("no default password")
+    Container(ALLOW_PLAINTEXT_LISTENER="no").is_refused("uses PLAINTEXT")
+    assert "clients need no password" in Container(KAFKA_CLIENT_USERS="a", KAFKA_CLIENT_PASSWORDS="b").check().stderr
+
+
+def bitnamis_certificates_are_found_and_clients_need_one():
+    for options in ([], ["--client", "bob"]):
+        subprocess.run([os.path.join(BUILD, "penstock"), "certs", "-q", CERTS, "--host", "127.0.0.1", *options], check=True)
+    folder = "/bitnami/kafka/config/certs/kafka."
+    blocks = lambda kind: b"".join(re.findall(rb"-----BEGIN %s.*?END %s-----\n" % (kind, kind), read(CERTS + "/broker.pem"), re.S))
+    container = Container({folder + "keystore.pem": blocks(b"CERTIFICATE"), folder + "keystore.key": blocks(b"PRIVATE KEY"),
+                           folder + "truststore.pem": read(CERTS + "/ca.pem")},
+                          KAFKA_CFG_LISTENERS="SSL://127.0.0.1:0,OPEN://127.0.0.1:0", KAFKA_TLS_TYPE="PEM",
+                          KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP="SSL:SSL,OPEN:SSL", KAFKA_TLS_OPEN_CLIENT_AUTH="none").start()
+    wait_for(lambda: container.text().count("daemon.ready") == 2, "both listeners")
+    tls = {"security_protocol": "SSL", "ssl_ca_location": CERTS + "/ca.pem"}
+    assert container.admits(**tls, ssl_keystore_type="PEM", ssl_keystore_location=CERTS + "/bob.pem")
+    assert container.admits("OPEN", **tls) and not container.admits(**tls)
+    container.stop()
+    stores = Container({folder + "keystore.jks": read(STORES + "ec-key.p12"), folder + "truststore.jks": read(STORES + "trust.jks")},
+                       KAFKA_CFG_LISTENERS="SSL://:9092", KAFKA_CERTIFICATE_PASSWORD="store-secret")
+    assert stores.check().returncode == 0, stores.check()
+
+
+def a_mounted_file_is_read_and_variables_override_it():
+    for folder in ("/mnt/shared/config", "/bitnami/kafka/config"):
+        container = Container(KAFKA_NODE_ID="3")
+        container.mount(folder + "/server.properties", "listeners=SASL_PLAINTEXT://127.0.0.1:0\nnode.id=2\n"
+                        "sasl.enabled.mechanisms=SCRAM-SHA-512\nlog.dir=%s/mine\n" % container.dir)
+        container.start()
+        assert is_closed_to_anonymous(container) and "node.id=3 counts, not the file's 2" in container.text(), container.text()
+        assert container.cluster_id("/mine") and not os.path.exists(container.dir + "/var/lib/penstock")
+        container.stop()
+    Container({"/docker-entrypoint-initdb.d/acls.sh": ""}).is_refused("no shell to run acls.sh")
+
+
+def data_of_another_image_are_found_and_keep_their_cluster_id():
+    container = Container(CLUSTER_ID="4L6g3nShT-eMCtK--X86sw").start()
+    assert container.client().create_topic("t")[0] == 0 and container.cluster_id() == "4L6g3nShT-eMCtK--X86sw"
+    container.stop()
+    os.makedirs(container.dir + "/var/lib/kafka")
+    shutil.move(container.dir + "/var/lib/penstock", container.dir + "/var/lib/kafka/data")
+    container.environment["CLUSTER_ID"] = "MkU3OEVBNTcwNTJENDM2Qk"
+    assert container.start().client().fetch("t", 0)[0] == 0
+    assert container.cluster_id("/var/lib/kafka/data") == "4L6g3nShT-eMCtK--X86sw" and "only to new directories" in container.text()
+    container.stop()
+    container.environment["KAFKA_LOG_DIRS"] = container.dir + "/other"
+    assert "/var/lib/kafka/data holds a broker's data" in container.check().stderr
+    Container(CLUSTER_ID="a\nnode.id=5").is_refused("a cluster id")
+
+
+def several_nodes_never_start_as_separate_clusters():
+    both = {"KAFKA_PROCESS_ROLES": "broker,controller", "KAFKA_NODE_ID": "1"}
+    for variables in (dict(both, KAFKA_CONTROLLER_QUORUM_VOTERS="1@a:9093,2@b:9093"),
+                      dict(both, KAFKA_CONTROLLER_QUORUM_VOTERS="1@a:9093", KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS="a:9093,b:9093"),
+                      dict(both, KAFKA_INITIAL_CONTROLLERS="1@a:9093:x,2@b:9093:y"),
+                      {"KAFKA_ZOOKEEPER_CONNECT": "z:2181", "KAFKA_BROKER_ID": "2"},
+                      {"KAFKA_ZOOKEEPER_CONNECT": "z:2181", "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR": "3"}):
+        Container(**variables).is_refused("would start a separate cluster")
+    assert Container(KAFKA_ZOOKEEPER_CONNECT="z:2181", KAFKA_BROKER_ID="1").check().returncode == 0
+    assert Container(KAFKA_CFG_LISTENERS="PLAINTEXT://:9092", KAFKA_CFG_ADVERTISED_LISTENERS="PLAINTEXT://:9092").check().returncode == 0
+
+
+def metadata_log_dir_holds_the_metadata():
+    meta = os.path.join(TMP, "meta")
+    broker = Broker("separate", ["metadata.log.dir=" + meta, "penstock.http.listener="]).start()
+    assert broker.client().create_topic("t")[0] == 0 and broker.client().produce("t", batch([b"kept"]))[0] == 0
+    assert broker.restart().client().read_all("t") == [b"kept"]
+    assert "__cluster_metadata-0" in os.listdir(meta) and "__cluster_metadata-0" not in os.listdir(broker.dir)
+
+    def refusal(other):
+        result = subprocess.run(other.command(), capture_output=True, text=True, timeout=60)
+        assert result.returncode == 1, result
+        return result.stderr
+
+    assert "error: metadata.log.dir" in refusal(Broker("second", broker.settings))  # it is locked
+    broker.stop()
+    for wrong in ("", os.path.join(TMP, "unmounted")):
+        assert "no directory has __cluster_metadata-0" in refusal(Broker("separate", ["metadata.log.dir=" + wrong, broker.settings[1]]))
+    Broker("foreign", broker.settings[1:]).start().stop()
+    shutil.rmtree(os.path.join(TMP, "foreign", "__cluster_metadata-0"))
+    assert "a broker serves one" in refusal(Broker("foreign", broker.settings))
+    shutil.move(meta + "/__cluster_metadata-0", broker.dir)  # where a version that ignored the setting has put it
+    assert broker.start().client().read_all("t") == [b"kept"] and "metadata.log.dir is not used" in broker.text()
+    broker.stop()
+
+
+run(a_jaas_file_gives_each_listener_its_users, apaches_file_names_and_credentials_open_the_stores,
+    bitnamis_users_log_in_with_every_mechanism, bitnamis_certificates_are_found_and_clients_need_one,
+    a_mounted_file_is_read_and_variables_override_it, data_of_another_image_are_found_and_keep_their_cluster_id,
+    several_nodes_never_start_as_separate_clusters, metadata_log_dir_holds_the_metadata)

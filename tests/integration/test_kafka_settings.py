@@ -1,0 +1,118 @@
+"""Every broker setting of Kafka 4.3 and every variable of its images is obeyed, reported once, or refused.
+
+The tables of docs/kafka-settings.md are what the daemon says about each name; --write updates them."""
+import re, sys
+from penstock import *
+
+PAGE = "broker/docs/kafka-settings.md"
+with open("tests/vectors/broker-settings.txt") as f:
+    KAFKA_4 = [line.strip() for line in f if not line.startswith("#")]
+OTHERS = """
+advertised.host.name advertised.port auto.include.jmx.reporter broker.id.generation.enable control.plane.listener.name
+controlled.shutdown.max.retries controlled.shutdown.retry.backoff.ms host.name inter.broker.protocol.version
+log.message.downconversion.enable log.message.format.version log.message.timestamp.difference.max.ms offsets.commit.required.acks
+password.encoder.secret port reserved.broker.max.id zookeeper.connect zookeeper.connection.timeout.ms
+confluent.authorizer.access.rule.providers confluent.balancer.enable confluent.license confluent.metrics.enable
+confluent.schema.registry.url confluent.security.event.logger.enable confluent.support.metrics.enable confluent.tier.enable
+confluent.tier.feature""".split()
+
+# Names that do not spell a setting.  test_containers.py shows what the obeyed ones do.
+OBEYED_VARIABLES = """
+ALLOW_PLAINTEXT_LISTENER CLUSTER_ID KAFKA_BROKER_PASSWORD KAFKA_BROKER_USER KAFKA_CERTIFICATE_PASSWORD KAFKA_CLIENT_PASSWORDS
+KAFKA_CLIENT_USERS KAFKA_CLUSTER_ID KAFKA_CONTROLLER_PASSWORD KAFKA_CONTROLLER_USER KAFKA_INITIAL_CONTROLLERS
+KAFKA_INTER_BROKER_PASSWORD KAFKA_INTER_BROKER_USER KAFKA_KRAFT_CLUSTER_ID KAFKA_LOGS_DIRS KAFKA_MAX_MESSAGE_BYTES
+KAFKA_MOUNTED_CONF_DIR KAFKA_SEGMENT_BYTES KAFKA_SSL_KEYSTORE_CREDENTIALS KAFKA_SSL_KEYSTORE_FILENAME KAFKA_SSL_KEY_CREDENTIALS
+KAFKA_SSL_TRUSTSTORE_CREDENTIALS KAFKA_SSL_TRUSTSTORE_FILENAME KAFKA_TLS_CLIENT_AUTH KAFKA_TLS_INTERNAL_CLIENT_AUTH
+KAFKA_TLS_TRUSTSTORE_FILE KAFKA_TLS_TYPE""".split()
+OTHER_VARIABLES = """
+BITNAMI_DEBUG BROKER_ID_COMMAND CONFLUENT_METRICS_ENABLE CONFLUENT_SUPPORT_CUSTOMER_ID EXTRA_ARGS JAVA_TOOL_OPTIONS JMX_PORT
+KAFKA_ADVERTISED_HOST KAFKA_ADVERTISED_PORT KAFKA_BROKER_ID_COMMAND KAFKA_CFG_MAX_PARTITION_FETCH_BYTES KAFKA_CFG_MAX_REQUEST_SIZE
+KAFKA_CLIENT_LISTENER KAFKA_CLIENT_LISTENER_NAME KAFKA_CLIENT_SASL_MECHANISM KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND
+KAFKA_ENABLE_KRAFT KAFKA_GC_LOG_OPTS KAFKA_HEAP_OPTS KAFKA_HOST KAFKA_JMX_HOSTNAME KAFKA_JMX_OPTS KAFKA_JMX_PORT
+KAFKA_JVM_PERFORMANCE_OPTS KAFKA_LOG4J_LOGGERS KAFKA_LOG4J_OPTS KAFKA_LOG4J_ROOT_LOGLEVEL KAFKA_NODE_ID_COMMAND KAFKA_OPTS
+KAFKA_PORT KAFKA_SKIP_KRAFT_STORAGE_INIT KAFKA_TOOLS_LOG4J_LOGLEVEL KAFKA_VERSION KAFKA_ZOOKEEPER_PASSWORD KAFKA_ZOOKEEPER_PROTOCOL
+KAFKA_ZOOKEEPER_TLS_KEYSTORE_PASSWORD KAFKA_ZOOKEEPER_TLS_TRUSTSTORE_FILE KAFKA_ZOOKEEPER_TLS_TRUSTSTORE_PASSWORD
+KAFKA_ZOOKEEPER_TLS_TYPE KAFKA_ZOOKEEPER_TLS_VERIFY_HOSTNAME KAFKA_ZOOKEEPER_USER""".split()
+
+MUST_BE_REFUSED = """
+alter.config.policy.class.name client.quota.callback.class controller.quorum.auto.join.enable create.topic.policy.class.name
+principal.builder.class sasl.oauthbearer.jwt.validator.class security.providers ssl.engine.factory.class ssl.keymanager.algorithm
+ssl.provider ssl.trustmanager.algorithm""".split()
+
+
+def daemon(*arguments, **variables):
+    return subprocess.run([os.path.join(BUILD, "penstockd"), *arguments], capture_output=True, text=True, timeout=60,
+                          env={**{k: v for k, v in os.environ.items() if k.endswith("SAN_OPTIONS")}, **variables})
+
+
+OPTIONS = dict(re.findall(r"^# ?([a-z0-9.]+)=(.*)$", daemon("--sample-config").stdout, re.M))
+OPTIONS.update({"broker.id": "1", "log.dir": "/data", "config.providers": ""})
+
+
+def verdict(name, lines):
+    """(level, reason) of the only line about a name that is not obeyed."""
+    assert len(lines) == 1, "%s is reported %d times: %s" % (name, len(lines), lines)
+    assert "unknown option" not in lines[0], "%s has no verdict: %s" % (name, lines[0])
+    level = lines[0].split(":")[0]
+    return level, lines[0].split(" has no effect: ")[1] if level != "error" else re.split(r"(?:=other|_COMMAND): ", lines[0])[1]
+
+
+def verdicts_of_settings(keys):
+    path = os.path.join(TMP, "all.properties")
+    with open(path, "w") as f:
+        f.writelines("%s=%s\n" % (key, OPTIONS.get(key, "other")) for key in keys)
+    said = daemon("--check-config", "-c", path).stderr.splitlines()
+    about = {key: [line for line in said if "%s:%d: " % (path, i + 1) in line] for i, key in enumerate(keys)}
+    return {key: verdict(key, lines) for key, lines in about.items()
+            if key not in OPTIONS or any(" has no effect: " in line for line in lines)}
+
+
+def verdicts_of_variables(names):
+    said = daemon("--check-config", "--environment", **dict.fromkeys(names, "other")).stderr.splitlines()
+    return {name: verdict(name, [line for line in said if re.match(r"\w+: %s[ :]" % name, line)]) for name in names}
+
+
+def table(verdicts):
+    rows = {}
+    for name, (level, reason) in sorted(verdicts.items()):
+        rows.setdefault((["error", "warning", "note"].index(level), reason), []).append("`%s`" % name)
+    return "| Name | Result | Reason |\n|---|---|---|\n" + "".join(
+        "| %s | %s | %s |\n" % (", ".join(names), ["**refused**", "warning", "note"][level], reason)
+        for (level, reason), names in sorted(rows.items()))
+
+
+def what_restricts_clients_is_refused():
+    verdicts = verdicts_of_settings(KAFKA_4)
+    assert sorted(key for key, (level, _) in verdicts.items() if level == "error") == MUST_BE_REFUSED
+    for key in ("ssl.trustmanager.algorithm", "listener.name.a.ssl.trustmanager.algorithm",
+                "listener.name.remote.principal.builder.class", "listener.name.a.oauthbearer.sasl.oauthbearer.jwt.validator.class"):
+        assert daemon("--check-config", "--set", key + "=other").returncode == 2, key
+    assert daemon("--check-config", "--set", "ssl.trustmanager.algorithm=PKIX").stderr == ""
+
+
+def obeyed_variables_are_known():
+    said = daemon("--check-config", "--environment", **dict.fromkeys(OBEYED_VARIABLES, "other")).stderr
+    assert "unknown option" not in said and "has no effect" not in said, said
+
+
+def every_name_has_the_verdict_that_the_manual_gives():
+    verdicts = verdicts_of_settings(KAFKA_4)
+    obeyed = [key for key in KAFKA_4 if key not in verdicts]
+    parts = {"obeyed": "Penstock obeys %d of the %d broker settings of Kafka 4.3:\n\n%s\n"
+                       % (len(obeyed), len(KAFKA_4), ",\n".join("`%s`" % key for key in obeyed)),
+             "kafka": table(verdicts),
+             "others": table(verdicts_of_settings(OTHERS)),
+             "variables": table(verdicts_of_variables(OTHER_VARIABLES))}
+    with open(PAGE) as f:
+        page = wanted = f.read()
+    for name, text in parts.items():
+        before, rest = wanted.split("<!-- generated: %s -->\n" % name)
+        wanted = "%s<!-- generated: %s -->\n\n%s\n%s" % (before, name, text, rest[rest.index("<!-- end -->"):])
+    if "--write" in sys.argv:
+        with open(PAGE, "w") as f:
+            f.write(wanted)
+    else:
+        assert page == wanted, "%s is out of date: run this test with --write" % PAGE
+
+
+run(what_restricts_clients_is_refused, obeyed_variables_are_known, every_name_has_the_verdict_that_the_manual_gives)
