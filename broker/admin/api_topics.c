@@ -319,8 +319,10 @@ void answer_delete_topic(struct http_call *call)
     struct delete_topics_response response;
     const struct metadata_image *image = metadata_acquire(call->admin->api->metadata);
     const struct metadata_topic *topic = metadata_topic_find(image, call->values[0]);
-    struct uuid id = topic == NULL ? (struct uuid){0} : topic->id;
+    struct uuid id = {0};
 
+    if (topic != NULL)
+        id = topic->id;
     metadata_release(image);
     message_init(&delete_topics_request_schema, &request);
     request.topic_names = &call->values[0];

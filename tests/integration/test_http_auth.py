@@ -1,5 +1,6 @@
 """HTTP authenticates as one Kafka listener does, applies its ACLs and writes audit lines."""
 import shutil, ssl
+from groups import GroupClient
 from http_api import *
 
 HTTPS = "penstock.http.listener=https://127.0.0.1:0"
@@ -99,6 +100,10 @@ def a_certificate_listener_takes_certificates_and_no_passwords():
     broker.start()
     assert [user_of(broker, context=tls(name)) for name in ("admin", "other-admin")] == [403, "admin"]
     broker.stop()
+    broker.settings.append("ssl.client.auth=requested")
+    broker.start()
+    assert [user_of(broker, context=tls(name)) for name in ("admin", "other-admin", None)] == [403, "admin", None]
+    broker.stop()
 
 
 def a_listener_that_wants_both_gets_both():
@@ -162,7 +167,7 @@ def metrics_settings_and_directories_need_their_permissions():
                 broker.get("/topics/t/partitions", login="eve:secret")["partitions"][0]["dir"] is not None)
 
     assert seen() == ([403, 403], None, None, False)
-    assert re.search(r' acl.refused principal="User:eve" host=127.0.0.1 operation=DESCRIBE resource=CLUSTER', broker.text())
+    assert re.search(r' acl.refused principal="User:eve" host=127.0.0.1 operation=DESCRIBE resource=CLUSTER .* api=HTTP ', broker.text())
     broker.cli("acls", "allow", "eve", "describe", "cluster")
     broker.cli("acls", "allow", "eve", "describe-configs", "topic", "t")
     assert seen() == ([200, 200], "delete", -1, True)
@@ -191,6 +196,26 @@ def a_stream_ends_when_access_is_withdrawn():
     broker.stop()
 
 
+def a_lag_chart_counts_no_hidden_topic():
+    def chart(user):
+        return charted.get("/series?minutes=1&names=lag:g", login=user + ":secret")["series"]["lag:g"]
+
+    wait_for(lambda: 1 in chart("root"), "the chart's first value", 60)
+    assert set(chart("eve")) == {None}
+    charted.cli("acls", "allow", "eve", "describe", "topic", "hidden")
+    assert 1 in chart("eve")
+    charted.stop()
+
+
+def broker_with_lag():
+    broker = secured("lag")
+    assert broker.client().create_topic("hidden")[0] == broker.client().produce("hidden", batch([b"v"]))[0] == 0
+    GroupClient(broker.port).find_coordinator("g")
+    wait_for(lambda: GroupClient(broker.port).commit("g", {("hidden", 0): 0}) == 0, "a commit")
+    broker.cli("acls", "allow", "eve", "describe", "group", "g")
+    return broker
+
+
 def the_log_names_the_user():
     broker = secured("audit")
     assert user_of(broker, login="eve:guess") == user_of(broker, login='x" reason="forged:guess') == 401
@@ -205,7 +230,8 @@ def the_log_names_the_user():
     broker.stop()
 
 
+charted = broker_with_lag()  # charts get a value every ten seconds; the other tests run meanwhile
 run(only_one_listeners_accounts_count, a_certificate_listener_takes_certificates_and_no_passwords, a_listener_that_wants_both_gets_both,
     the_https_port_can_require_certificates_of_its_own, anonymous_requests_have_the_permissions_of_anonymous_clients,
     metrics_settings_and_directories_need_their_permissions, a_stream_ends_when_access_is_withdrawn, the_log_names_the_user,
-    the_first_client_after_a_renewal_gets_the_new_certificate)
+    the_first_client_after_a_renewal_gets_the_new_certificate, a_lag_chart_counts_no_hidden_topic)

@@ -120,8 +120,10 @@ def byte_rate_quotas_hold():
     broker.stop()
 
 
-def the_request_quota_holds():
+def the_request_and_mutation_quotas_hold():
     broker, _ = with_topic("requests")
+    broker.cli("quotas", "set", "-c", "console", "controller_mutation_rate=0.01")
+    assert [broker.ask("POST", "/topics", {"name": name, "partitions": 5})[0] for name in "ab"] == [201, 429]
     broker.cli("quotas", "set", "-c", "console", "request_percentage=0.001")
     wait_for(lambda: broker.send("/api/v1/openapi.json", headers={"Accept-Encoding": "gzip"}).status == 429, "the quota")
     assert broker.send("/metrics").status == 200
@@ -147,6 +149,13 @@ def parameters_are_checked():
     assert broker.ask("DELETE", "/topics/t?dry_run=1")[0] == 400
     assert broker.get("/topics/t?_=1")["name"] == "t" and broker.send("/health?probe=1").status == 200
     assert broker.ask("POST", "/topics/t/partitions/0", {"dir": "x" * 40000})[0] == 422
+    description = broker.get("/openapi.json")
+    for path, item in description["paths"].items():  # every documented parameter is known
+        for one in item.get("parameters", []) + item.get("get", {}).get("parameters", []):
+            parameter = description["components"]["parameters"][one["$ref"].split("/")[-1]] if "$ref" in one else one
+            if parameter["in"] == "query":
+                response = broker.send("/api/v1%s?%s=" % (re.sub(r"{\w+}", "0", path), parameter["name"]))
+                assert b"unknown parameter" not in response.read(), (path, parameter)
     for group in (".", ".."):
         GroupClient(broker.port).find_coordinator(group)
         GroupClient(broker.port).commit(group, {("t", 0): 1})
@@ -158,5 +167,6 @@ def parameters_are_checked():
 
 
 run(slow_connections_make_room_for_health_checks, followers_do_not_lock_out_readers, abandoned_streams_are_freed,
-    a_follower_sees_new_partitions_and_the_end_of_its_topic, byte_rate_quotas_hold, the_request_quota_holds, head_has_no_body,
+    a_follower_sees_new_partitions_and_the_end_of_its_topic, byte_rate_quotas_hold, the_request_and_mutation_quotas_hold,
+    head_has_no_body,
     parameters_are_checked)
