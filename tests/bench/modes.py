@@ -15,11 +15,11 @@ from method import APPEND_WRITE, MODES_TOLERANCE, Series, add_arguments
 from tables import estimate, median, record, table
 from workloads import SLOW, STEADY, WORKLOADS, Driver, Workload, matching, rows
 
-SECONDS_A_PASS = 4  # a workload is repeated within a pass until it has taken so long
-SHORTER = {"java": 2, "produce": 2, "latency": 4, "trickle": 4}  # divides the records of a slow kind of load
+SECONDS_A_PASS = 3  # a workload is repeated within a pass until it has taken so long
+SHORTER = {"java": 2, "produce": 2, "latency": 3}  # divides the records of a slow kind of load
 ONE_A_REQUEST = ["batch.num.messages=1", "linger.ms=0"]
 MMAP_WORKLOADS = [
-    Workload("100 partitions, 20 records a second each", "trickle", 1024, 10000, None, "", 100),
+    Workload("100 partitions, 20 records a second each", "trickle", 1024, 8000, None, "", 100),
     *(Workload("batches of %d KB" % kb, "bulk", 1024, 300000, None, "", 1, ["batch.size=%d" % (kb * 1000)]) for kb in (16, 64, 128, 1000)),
     Workload("`flush.messages=1`, one record a request", "durable", 1024, 1000, None, "", 1, [*ONE_A_REQUEST, "max.in.flight=1"]),
     Workload("one record for each of 500 idle partitions", "sporadic", 1024, 500, None, "", 500),

@@ -5,7 +5,7 @@ import math, statistics
 def number(value, digits=3):
     if value is None:
         return ""
-    return "%.*g" % (digits, value) if abs(value) < 10 ** digits else "{:,.0f}".format(value)
+    return "%.*g" % (digits, value) if abs(value) < 10 ** digits - 0.5 else "{:,.0f}".format(value)
 
 
 def median(values, digits=3):
