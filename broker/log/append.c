@@ -236,7 +236,10 @@ enum pst_status append_make_room(struct log *log, const struct record_batch_info
 {
     enum pst_status status = PST_OK;
 
-    if (append_roll_is_due(log, info, log_active(log)->size_bytes, base_offset, 0))
+    /* A segment spans at most INT32_MAX offsets, and compaction on the leader can leave a larger gap. */
+    if (base_offset + info->last_offset_delta - log->end_offset > INT32_MAX)
+        status = log_roll_at(log, base_offset);
+    else if (append_roll_is_due(log, info, log_active(log)->size_bytes, base_offset, 0))
         status = log_roll(log);
     if (status == PST_OK)
         status = segment_ready(log_active(log));

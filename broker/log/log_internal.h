@@ -147,6 +147,8 @@ void log_settle_txns(struct log *log);
 void log_succeed(struct log *log, const struct log *before);
 /* Closes the active segment and starts one at the end offset.  append_lock. */
 MUST_CHECK enum pst_status log_roll(struct log *log);
+/* The same, but the new segment starts at `base_offset`, and the end of the log moves up to it. */
+MUST_CHECK enum pst_status log_roll_at(struct log *log, int64_t base_offset);
 /* Seals under way of segments that end above `end` have nothing to do any more: a truncation has changed
  * these. Both locks, and the seal_lock. */
 void log_cancel_seals(struct log *log, int64_t end);

@@ -72,8 +72,10 @@ static int64_t first_unexpired(struct log *log, int64_t retention_ms, int64_t no
     for (;;) {
         struct segment *segment = NULL;
         int64_t newest_ms;
+        bool active;
 
         pthread_mutex_lock(&log->state_lock);
+        active = index + 1 == log->segment_count;
         if (index < log->segment_count) {
             segment = log->segments[index];
             segment_ref(segment);
@@ -83,7 +85,8 @@ static int64_t first_unexpired(struct log *log, int64_t retention_ms, int64_t no
             return log->end_offset;
         newest_ms = log_largest_timestamp(log, segment);
         offset = segment->base_offset;
-        if (segment->size_bytes == 0 || newest_ms > now_ms || now_ms - newest_ms <= retention_ms) {
+        if ((active && segment->size_bytes == 0) || newest_ms > now_ms ||
+            now_ms - newest_ms <= retention_ms) {
             if (segment_claims_future(segment, newest_ms, now_ms, retention_ms))
                 LOG_WARN("log.retention.future",
                          "file=%s timestamp_ms=%" PRId64
@@ -112,7 +115,7 @@ static unsigned count_expired(const struct log *log, const struct log_config *co
         bool goes = (!active && end <= log->start_offset) || end <= unexpired_from;
 
         goes |= by_size && excess - size >= 0;
-        if (!goes || size == 0 || end > high_watermark)
+        if (!goes || (active && size == 0) || end > high_watermark)
             break;
         excess -= size; /* whatever it goes for */
         count++;

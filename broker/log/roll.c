@@ -138,6 +138,11 @@ static void close_window_and_seal(struct worker_job *job)
 
 enum pst_status log_roll(struct log *log)
 {
+    return log_roll_at(log, log->end_offset);
+}
+
+enum pst_status log_roll_at(struct log *log, int64_t base_offset)
+{
     struct segment *old = log_active(log);
     struct seal_job *job = calloc(1, sizeof *job);
     struct segment *segment = NULL;
@@ -148,15 +153,16 @@ enum pst_status log_roll(struct log *log)
     buf_init(&job->snapshot, PRODUCER_SNAPSHOT_BYTES_MAX);
     status = producer_snapshot_encode(log->producers, &job->snapshot);
     if (status == PST_OK)
-        status = segment_open(log->env.files, log->path, log->end_offset, true, clock_wall_ms(log->env.clock),
+        status = segment_open(log->env.files, log->path, base_offset, true, clock_wall_ms(log->env.clock),
                               &segment);
     if (status != PST_OK)
         goto fail;
     log->closed_end = -1;
-    job->snapshot_offset = log->end_offset;
+    job->snapshot_offset = base_offset;
     pthread_mutex_lock(&log->state_lock);
     status = log_add_segment(log, segment);
     if (status == PST_OK) {
+        atomic_store(&log->end_offset, base_offset);
         old->sealed = true;
         if (log->unsealed_from == INT64_MAX)
             atomic_store(&log->unsealed_from, old->base_offset);

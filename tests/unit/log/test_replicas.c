@@ -329,6 +329,51 @@ static void a_short_message_of_an_old_format_is_named(void **state)
     log_fixture_free(&fixture);
 }
 
+/* The base offset of the first batch that a reader at `offset` gets. */
+static int64_t batch_read_from(struct log *log, int64_t offset)
+{
+    int64_t end = log_offsets(log).end;
+    struct log_slice slice;
+    enum pst_status status;
+    uint8_t base_offset[8];
+
+    while ((status = log_read(log, offset, end, 65536, true, &slice)) == PST_AGAIN)
+        log_read_warm(log, offset, end);
+    assert_int_equal(status, PST_OK);
+    assert_int_equal(pread(slice.fd, base_offset, sizeof base_offset, slice.position_bytes),
+                     sizeof base_offset);
+    segment_unref(slice.segment);
+    return (int64_t)load_be64(base_offset);
+}
+
+/* Compaction can remove more offsets than a segment can span, before the first record or between two. */
+static void a_gap_beyond_32_bits_survives_a_restart(void **state)
+{
+    const int64_t first = INT64_C(3000000000), second = INT64_C(9000000000);
+    struct answer answer = {.size_bytes = 0};
+    struct log_replicated append;
+    struct log_fixture fixture;
+
+    (void)state;
+    log_fixture_init(&fixture);
+    log_fixture_open(&fixture, true, 0);
+    add_to(&answer, first, 1);
+    add_to(&answer, second, 1);
+    append = take(&fixture, &answer, 1);
+    assert_int_equal(append.outcome, APPEND_OK);
+    for (int clean = 1; clean >= 0; clean--) {
+        log_fixture_close(&fixture);
+        log_fixture_open(&fixture, clean, 0);
+        assert_int_equal(log_offsets(fixture.log).end, append.end_offset);
+        assert_int_equal(batch_read_from(fixture.log, 0), first);
+        assert_int_equal(batch_read_from(fixture.log, first + 1000), second);
+    }
+    /* The empty first segment must not hold up retention. */
+    manual_clock_advance_ms(&fixture.clock, INT64_C(100) * 365 * 24 * 3600 * 1000);
+    assert_int_equal(log_retain(fixture.log), 3);
+    log_fixture_free(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -341,6 +386,7 @@ int main(void)
         cmocka_unit_test(what_is_not_replicated_holds_everything_back),
         cmocka_unit_test(a_batch_with_a_damaged_offset_or_epoch_is_not_stored),
         cmocka_unit_test(a_short_message_of_an_old_format_is_named),
+        cmocka_unit_test(a_gap_beyond_32_bits_survives_a_restart),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
