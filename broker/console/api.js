@@ -22,6 +22,12 @@ export class Problem extends Error {
 export const api = (texts, ...values) =>
   texts.reduce((path, text, i) => path + encodeURIComponent(values[i - 1]) + text);
 
+/** The path of a group, or of `below` it.  Browsers resolve the segments "." and "..", also when they are escaped. */
+export const groupPath = (group, below = '') => (/^\.\.?$/.test(group) ? `groups/-${below}?name=${group}` : api`groups/${group}` + below);
+
+/** Whether the user has DESCRIBE on the cluster; true while that is not known. */
+export const seesCluster = (daemon) => daemon.disk !== null;
+
 /** "?a=1&b=2" of what is neither null nor empty. */
 export function query(values) {
   const given = Object.entries(values).filter(([, value]) => value != null && value !== '' && value !== false);
@@ -110,6 +116,13 @@ export function usePolled(path, repeats = true) {
     };
   }, [load, repeats]);
   return { ...state, load };
+}
+
+/** may('WRITE'): whether to offer an operation on the topic.  The broker still checks every request. */
+export function useTopicRights(topic) {
+  const { can_write } = useDaemon();
+  const { data } = usePolled(api`topics/${topic}`, false);
+  return (operation) => (can_write !== false || operation.startsWith('DESCRIBE')) && (data?.operations?.includes(operation) ?? true);
 }
 
 let paused = new URLSearchParams(location.search).get('poll') === '0';

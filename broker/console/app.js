@@ -1,11 +1,12 @@
 // The frame: which screen an address shows, the keys, and what all screens know of the daemon.
 import { html, render, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
-import { Daemon, usePaused, usePolled } from './api.js';
+import { Daemon, seesCluster, usePaused, usePolled } from './api.js';
 import { Dialog, Refused, go, here } from './parts.js';
 
 // the first that fits; "*" is a name
 const SCREENS = [
   ['', 'overview', 'Overview'],
+  ['errors', 'errors', 'Errors'],
   ['topics', 'topics', 'Topics'],
   ['topics/*', 'records', 'Records'],
   ['topics/*/partitions', 'topic', 'Partitions'],
@@ -139,9 +140,11 @@ function App() {
     before.current = shown.path;
   }, [shown]);
   const joined = daemon.data?.alone === false;
+  const isOperator = seesCluster(daemon.data ?? {});
+  const offered = { cluster: joined && isOperator, connections: isOperator, disk: isOperator, settings: daemon.data?.can_see_settings !== false };
   useLayoutEffect(() => {
-    document.querySelector('header.top nav a[href="#/cluster"]').hidden = !joined;
-  }, [joined]);
+    for (const [name, is] of Object.entries(offered)) document.querySelector(`header.top nav a[href="#/${name}"]`).hidden = !is;
+  }, Object.values(offered));
   const known = daemon.data || (daemon.problem && daemon.problem.status !== 401);
   return html`<${Daemon.Provider} value=${daemon}>
     ${!known && html`<${Refused} problem=${daemon.problem} again=${daemon.load} />`}

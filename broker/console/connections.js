@@ -2,15 +2,15 @@
 import { html, useState } from './preact.js';
 import { api, query, send, useDaemon, usePolled } from './api.js';
 import { Confirm, Empty, Find, Heading, Loaded, Pages, Table, link } from './parts.js';
-import { bytes, count, plural, span } from './text.js';
+import { bytes, count, plural, roughSpan } from './text.js';
 
 const columns = (close) => [
-  { title: 'Address', cell: (c) => c.address },
+  { title: 'Address', wide: true, cell: (c) => c.address },
   { title: 'Client', wide: true, cell: (c) => html`${c.client_id ?? '–'}${c.user && html` <span class="dim">${c.user}</span>`}` },
-  { title: 'Software', less: 2, cell: (c) => [c.software, c.version].filter(Boolean).join(' ') || '–' },
+  { title: 'Software', less: 2, wide: true, cell: (c) => [c.software, c.version].filter(Boolean).join(' ') || '–' },
   { title: 'Listener', less: 1, cell: (c) => c.listener },
-  { title: 'For', less: 2, cell: (c) => span(c.age_s * 1000) },
-  { title: 'Idle', less: 1, cell: (c) => (c.idle_s < 1 ? 'busy' : span(c.idle_s * 1000)) },
+  { title: 'For', less: 2, cell: (c) => roughSpan(c.age_s * 1000) },
+  { title: 'Idle', less: 1, cell: (c) => (c.idle_s < 1 ? 'busy' : roughSpan(c.idle_s * 1000)) },
   { title: 'Requests', number: true, less: 1, cell: (c) => count(c.requests) },
   { title: 'Received', number: true, less: 1, cell: (c) => bytes(c.received_bytes) },
   { title: 'Sent', number: true, less: 1, cell: (c) => bytes(c.sent_bytes) },
@@ -32,7 +32,7 @@ export function Connections({ values }) {
     <div class="tools"><${Find} label="Find a client" value=${values.find} /></div>
     <${Loaded} from=${polled}>${({ connections, total, next }) =>
       connections.length > 0
-        ? html`<${Table} caption="Connections" columns=${columns(can_write && setClosing)} rows=${connections} id=${(c) => c.id} />
+        ? html`<div class="dense"><${Table} caption="Connections" columns=${columns(can_write && setClosing)} rows=${connections} id=${(c) => c.id} /></div>
             <${Pages} what=${plural(total, 'connection')} next=${next} after=${values.after} to=${(changes) => link(['connections'], { ...values, ...changes })} />`
         : html`<${Empty} command=${!values.find && 'penstock cluster ping'}>${values.find ? 'No connection matches.' : 'Nobody is connected.'}<//>`}<//>
     ${closing && html`<${Confirm} title="Close a connection" button="Close connection" act=${act} onClose=${() => setClosing(null)}>

@@ -1,8 +1,8 @@
 // One group: who reads what, and how far they are.
 import { html, useState } from './preact.js';
-import { api, send, useDaemon, usePolled } from './api.js';
+import { groupPath, send, useDaemon, usePolled } from './api.js';
 import { Chart, Confirm, Empty, Heading, Loaded, Table, go, link } from './parts.js';
-import { GroupState, late } from './groups.js';
+import { GroupState, late, totalLag, totalLate } from './groups.js';
 import { count, plural } from './text.js';
 
 const ROWS_MAX = 500;
@@ -10,7 +10,7 @@ const ROWS_MAX = 500;
 const COLUMNS = [
   { title: 'Topic', wide: true, cell: (p) => html`<a href=${link(['topics', p.topic])}>${p.topic}</a>` },
   { title: 'Partition', number: true, cell: (p) => p.partition },
-  { title: 'Committed', number: true, less: 2, cell: (p) => count(p.committed) },
+  { title: 'Committed', number: true, less: 2, cell: (p) => (p.committed == null ? html`<span class="dim">no commit</span>` : count(p.committed)) },
   { title: 'End', number: true, less: 2, cell: (p) => count(p.end) },
   { title: 'Lag', number: true, cell: (p) => count(p.lag) },
   { title: 'Lag in time', number: true, less: 1, cell: (p) => late(p.lag_s) },
@@ -37,7 +37,7 @@ function LagChart({ group }) {
 function Forget({ group, topics, onDone, onClose }) {
   const [topic, setTopic] = useState(topics[0]);
   const act = async () => {
-    await send('DELETE', api`groups/${group}/offsets`, { topic });
+    await send('DELETE', groupPath(group, '/offsets'), { topic });
     onDone();
   };
   return html`<${Confirm} title="Forget a topic" button="Forget" act=${act} onClose=${onClose}>
@@ -49,29 +49,31 @@ function Forget({ group, topics, onDone, onClose }) {
 export function Group({ names: [group] }) {
   const { can_write } = useDaemon();
   const [dialog, setDialog] = useState(null);
-  const about = usePolled(api`groups/${group}`);
-  const offsets = usePolled(api`groups/${group}/offsets`);
-  const topics = [...new Set(offsets.data?.partitions.map((p) => p.topic))];
+  const about = usePolled(groupPath(group));
+  const offsets = usePolled(groupPath(group, '/offsets'));
+  const topics = [...new Set(offsets.data?.partitions.filter((p) => p.committed != null).map((p) => p.topic))];
   const close = () => setDialog(null);
   const remove = async () => {
-    await send('DELETE', api`groups/${group}`);
+    await send('DELETE', groupPath(group));
     go('#/groups');
   };
   const actions = can_write && about.data && html`
-    ${topics.length > 0 && html`
+    ${topics.length > 0 && about.data.can_reset && html`
       <a class="button" href=${link(['groups', group, 'reset'])}>Reset offsets…</a>
-      <button type="button" onClick=${() => setDialog('forget')}>Forget a topic…</button>
+      ${about.data.can_delete && html`<button type="button" onClick=${() => setDialog('forget')}>Forget a topic…</button>`}
     `}
-    <button type="button" class="danger" onClick=${() => setDialog('delete')}>Delete group…</button>
+    ${about.data.can_delete && html`<button type="button" class="danger" onClick=${() => setDialog('delete')}>Delete group…</button>`}
   `;
   return html`
     <${Heading} path=${[['Groups', '#/groups']]} actions=${actions}>${group}<//>
     <${Loaded} from=${about}>${(g) => html`<dl class="facts">
       <div><dt>State</dt><dd><${GroupState} word=${g.word} /></dd></div>
-      <div><dt>Lag</dt><dd>${plural(g.lag_records, 'record')}</dd></div>
-      <div><dt>Lag in time</dt><dd>${late(g.lag_s)}</dd></div>
+      <div><dt>Lag</dt><dd>${totalLag(g)}</dd></div>
+      <div><dt>Lag in time</dt><dd>${totalLate(g)}</dd></div>
       <div><dt>Protocol</dt><dd>${g.protocol}, ${g.state}</dd></div>
-    </dl>`}<//>
+    </dl>
+    ${g.uncommitted_records > 0 && html`<p class="note">Assigned partitions without a committed offset hold ${plural(g.uncommitted_records, 'record')}. The broker cannot tell how many of them the group has read.</p>`}
+    ${g.lag_complete === false && html`<p class="note">Some partitions cannot be read now. Their lag is not included.</p>`}`}<//>
     <${LagChart} group=${group} />
     <h2>Partitions</h2>
     <${Loaded} from=${offsets}>${({ partitions }) =>

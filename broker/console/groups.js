@@ -4,20 +4,24 @@ import { query, useDaemon, usePolled } from './api.js';
 import { Badge, Empty, Find, Heading, Loaded, Pages, Table, link, refine } from './parts.js';
 import { count, plural, span } from './text.js';
 
-const KINDS = { stalled: 'bad', stopped: 'warn', behind: 'warn', 'keeping up': 'ok' };
+const KINDS = { stalled: 'bad', 'no commits': 'warn', behind: 'warn', 'keeping up': 'ok' };
 const TRENDS = { '-1': '↓ catching up', 0: '', 1: '↑ falling behind' };
 
 export const GroupState = ({ word }) => html`<${Badge} kind=${KINDS[word]}>${word}<//>`;
 
 /** How old the first record is that a group has not read. */
-export const late = (seconds) => (seconds == null ? '–' : seconds < 1 ? 'none' : span(seconds * 1000));
+export const late = (seconds) => (seconds == null ? '–' : seconds === 0 ? 'none' : seconds < 1 ? '< 1 second' : span(seconds * 1000));
+
+/** A group's totals are lower bounds while some of its partitions are not known. */
+export const totalLag = (g) => `${g.lag_records != null && (g.lag_complete === false || g.uncommitted_records > 0) ? '≥ ' : ''}${count(g.lag_records)}`;
+export const totalLate = (g) => (g.lag_s_complete !== false && !g.uncommitted_records ? late(g.lag_s) : g.lag_s >= 1 ? `≥ ${late(g.lag_s)}` : '–');
 
 const COLUMNS = [
   { title: 'Group', name: 'name', wide: true, cell: (g) => html`<a href=${link(['groups', g.group])}>${g.group}</a>` },
   { title: 'State', cell: (g) => html`<${GroupState} word=${g.word} />` },
   { title: 'Members', number: true, less: 2, cell: (g) => count(g.members) },
-  { title: 'Lag', name: '-lag', number: true, cell: (g) => count(g.lag_records) },
-  { title: 'Lag in time', number: true, less: 2, cell: (g) => late(g.lag_s) },
+  { title: 'Lag', name: '-lag', number: true, cell: (g) => html`${totalLag(g)}${g.uncommitted_records > 0 && html` <span class="dim">(${count(g.uncommitted_records)} without a commit)</span>`}` },
+  { title: 'Lag in time', number: true, less: 2, cell: totalLate },
   { title: 'Trend', less: 1, cell: (g) => TRENDS[g.trend] },
 ];
 

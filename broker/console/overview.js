@@ -1,8 +1,8 @@
 // "Is it well?"
 import { html, useContext, useState } from './preact.js';
-import { Daemon, usePolled } from './api.js';
+import { Daemon, seesCluster, usePolled } from './api.js';
 import { Badge, Chart, Copy, Heading, Loaded, link } from './parts.js';
-import { ago, byteRate, bytes, count, percent, plural, rate, seconds, span } from './text.js';
+import { byteRate, bytes, count, percent, plural, rate, roughSpan, seconds, span, zoneName } from './text.js';
 
 const WORDS = { ok: 'OK', warn: 'Warning', bad: 'Problem' };
 const WORST = ['bad', 'warn', 'ok'];
@@ -27,7 +27,7 @@ function Charts() {
   const [minutes, setMinutes] = useState(60);
   const polled = usePolled(`series?names=written_bytes,read_bytes,produce_p99,flush_p99,errors,broker_errors,busy&minutes=${minutes}`);
   return html`<div class="tools">
-    <select aria-label="Charts show" value=${minutes} onChange=${(e) => setMinutes(Number(e.target.value))}><option value="60">The last hour</option><option value="10">The last 10 minutes</option></select>
+    <select aria-label="Charts show" value=${minutes} onChange=${(e) => setMinutes(+e.target.value)}><option value="60">The last hour</option><option value="10">The last 10 minutes</option></select>
   </div>
   <${Loaded} from=${polled}>${({ from_ms, step_s, series }) => {
     const lines = (names) => names.map(([name, key]) => ({ name, values: series[key] })).filter((line) => known(line.values));
@@ -56,19 +56,21 @@ export function Overview() {
           ({ level, text, link: to }) => html`<li><${Badge} kind=${level}>${WORDS[level] || level}<//> ${to ? html`<a href=${to}>${text}</a>` : text}</li>`,
         )}
       </ul>
-      ${now.first_steps?.length > 0 && html`<${FirstSteps} commands=${now.first_steps} />`}
+      ${!seesCluster(now) && html`<p class="outcome dim">You see the topics and groups that you have permissions for. Health and traffic need DESCRIBE on the cluster.</p>`}
+      ${now.first_steps?.length > 0 && now.can_create_topics !== false && html`<${FirstSteps} commands=${now.first_steps} />`}
       <dl class="numbers">
-        <${Number} name="Written" hint=${rate(now.records_per_s, ' records')}>${byteRate(now.written_bytes_per_s)}<//>
-        <${Number} name="Read">${byteRate(now.read_bytes_per_s)}<//>
-        <${Number} name="Errors" hint=${now.broker_errors_per_s > 0 && `${rate(now.broker_errors_per_s)} the broker's`}>${rate(now.errors_per_s)}<//>
-        <${Number} name="Disk free" to="#/disk" hint=${now.disk?.full_in_days != null && `full in ${plural(Math.floor(now.disk.full_in_days), 'day')}`}>${bytes(now.disk?.free_bytes)}<//>
+        ${seesCluster(now) && html`
+          <${Number} name="Written" hint=${rate(now.records_per_s, ' records')}>${byteRate(now.written_bytes_per_s)}<//>
+          <${Number} name="Read">${byteRate(now.read_bytes_per_s)}<//>
+          <${Number} name="Errors" to="#/errors" hint=${now.broker_errors_per_s > 0 && `${rate(now.broker_errors_per_s)} the broker's`}>${rate(now.errors_per_s)}<//>
+          <${Number} name="Disk free" to="#/disk" hint=${now.disk?.full_in_days != null && `full in about ${roughSpan(now.disk.full_in_days * 86400e3)}`}>${bytes(now.disk?.free_bytes)}<//>`}
         <${Number} name="Topics" to="#/topics" hint=${now.offline_partitions > 0 ? `${plural(now.offline_partitions, 'partition')} offline` : plural(now.partitions, 'partition')}>${count(now.topics)}<//>
-        <${Number} name="Groups" to=${link(['groups'], { sort: '-lag' })} hint=${now.groups_behind != null && `${now.groups_behind || 'none'} behind`}>${count(now.groups)}<//>
-        <${Number} name="Connections" to="#/connections">${count(now.connections)}<//>
+        <${Number} name="Groups" to=${link(['groups'], { sort: '-lag' })} hint=${now.groups_behind > 0 && `${now.groups_behind} behind`}>${count(now.groups)}<//>
+        ${seesCluster(now) && html`<${Number} name="Connections" to="#/connections">${count(now.connections)}<//>`}
         <${Number} name="Stored">${bytes(now.bytes)}<//>
       </dl>
-      <${Charts} />
-      <p class="dim">Penstock ${now.version}, broker ${now.node_id} of cluster ${now.cluster_id}. Started ${ago(now.started_ms, now.now_ms)}, up ${span(now.now_ms - now.started_ms)}.</p>
+      ${seesCluster(now) && html`<${Charts} />`}
+      <p class="dim">Penstock ${now.version}, broker ${now.node_id} of cluster ${now.cluster_id}. Uptime ${span(now.now_ms - now.started_ms)}. Times are in ${zoneName}.</p>
     `}<//>
   `;
 }

@@ -1,6 +1,6 @@
 // What the screens are built of.
 import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
-import { query } from './api.js';
+import { query, useTopicRights } from './api.js';
 import { ago, hexWords, readFramed, time } from './text.js';
 
 /** "#/topics/a%2Fb?find=x" */
@@ -263,15 +263,22 @@ export function Chart({ title, from, step, lines, say }) {
 }
 
 /** The head of a topic's pages. */
-export const TopicHead = ({ topic, tab, actions }) => html`
-  <${Heading} path=${[['Topics', '#/topics']]} title=${tab === 'Records' ? topic : `${topic}: ${tab}`} actions=${actions}>${topic}<//>
-  <${Tabs} current=${tab} tabs=${[
+export function TopicHead({ topic, tab, actions }) {
+  const may = useTopicRights(topic);
+  const tabs = [
     ['Records', link(['topics', topic])],
     ['Partitions', link(['topics', topic, 'partitions'])],
-    ['Settings', link(['topics', topic, 'settings'])],
-    ['Produce', link(['topics', topic, 'produce'])],
-  ]} />
-`;
+    may('DESCRIBE_CONFIGS') && ['Settings', link(['topics', topic, 'settings'])],
+    may('WRITE') && ['Produce', link(['topics', topic, 'produce'])],
+  ];
+  return html`
+    <${Heading} path=${[['Topics', '#/topics']]} title=${tab === 'Records' ? topic : `${topic}: ${tab}`} actions=${actions}>${topic}<//>
+    <${Tabs} current=${tab} tabs=${tabs.filter(Boolean)} />
+  `;
+}
+
+/** Marks a record that read_committed consumers do not get. */
+export const TransactionState = ({ of }) => of.transaction && html` <${Badge} kind="warn">${of.transaction}<//>`;
 
 /** The beginning of a key or value: null and empty are words of their own. */
 export function Preview({ part }) {

@@ -1,15 +1,24 @@
 // Sends one record, new or a copy of another.
 import { html, useEffect, useState } from './preact.js';
-import { api, get, send, useDaemon } from './api.js';
+import { api, get, seesCluster, send, useDaemon, usePolled } from './api.js';
 import { Copy, Empty, Field, Refused, TopicHead, go, link, useAction } from './parts.js';
-import { indentJson, shellWord } from './text.js';
+import { indentJson, shellWord, toBase64 } from './text.js';
 
 const NULL = { kind: 'null', content: '' };
 const TEXT = { kind: 'text', content: '' };
 
 /** What the API calls bytes, as the form has it, and back. */
-const toForm = (part) => (part == null ? NULL : part.text != null ? { kind: 'text', content: part.text } : { kind: 'base64', content: part.base64 });
-const toApi = ({ kind, content }) => (kind === 'null' ? null : { [kind]: content });
+function toForm(part, isOneLine = false) {
+  if (part == null) return NULL;
+  const { text } = part;
+  if (text == null) return { kind: 'base64', content: part.base64 };
+  if (!(isOneLine ? /[\r\n]/ : /\r/).test(text)) return { kind: 'text', content: text };
+  // Text fields turn every line ending into LF.  CRLF throughout is restored when sending; anything else is edited as bytes.
+  if (!isOneLine && !/[\r\n]/.test(text.replaceAll('\r\n', ''))) return { kind: 'text', content: text.replaceAll('\r\n', '\n'), crlf: true };
+  return { kind: 'base64', content: toBase64(text) };
+}
+const contentOf = ({ kind, content, crlf }) => (kind === 'null' ? null : kind === 'text' && crlf ? content.replaceAll('\n', '\r\n') : content);
+const toApi = (part) => (part.kind === 'null' ? null : { [part.kind]: contentOf(part) });
 
 function Content({ name, part, rows, onChange }) {
   const set = (change) => onChange({ ...part, ...change });
@@ -31,6 +40,7 @@ function Headers({ headers, onChange }) {
     ${headers.map(({ name, value }, i) => html`<div class="row">
       <input aria-label=${`Name of header ${i + 1}`} placeholder="name" value=${name} onInput=${(e) => set(i, { name: e.target.value })} />
       <input aria-label=${`Value of header ${i + 1}`} placeholder=${value.kind === 'null' ? 'null' : 'value'} disabled=${value.kind === 'null'} value=${value.content} onInput=${(e) => set(i, { value: { ...value, content: e.target.value } })} />
+      ${value.kind === 'base64' && html`<span class="dim">base64</span>`}
       <label class="check"><input type="checkbox" checked=${value.kind === 'null'} onChange=${(e) => set(i, { value: e.target.checked ? NULL : TEXT })} /> null</label>
       <button type="button" aria-label=${`Remove header ${i + 1}`} onClick=${() => onChange(headers.filter((_, at) => at !== i))}>✕</button>
     </div>`)}
@@ -39,14 +49,21 @@ function Headers({ headers, onChange }) {
 }
 
 /** The same record as `penstock produce -J` reads it. */
-function command(topic, { partition, key, value, headers }) {
+function command(topic, { partition, key, value, headers }, broker) {
   const record = {};
-  const put = (name, part) => (record[part.kind === 'base64' ? `${name}_base64` : name] = part.kind === 'null' ? null : part.content);
+  const put = (name, part) => (record[part.kind === 'base64' ? `${name}_base64` : name] = contentOf(part));
+  const asBase64 = (part) => (part.kind === 'text' ? toBase64(part.content) : contentOf(part));
   put('key', key);
   put('payload', value);
-  const binary = headers.some((header) => header.value.kind === 'base64');
-  if (headers.length && !binary) record.headers = headers.flatMap((header) => [header.name, header.value.kind === 'null' ? null : header.value.content]);
-  return `printf '%s\\n' ${shellWord(JSON.stringify(record))} | penstock produce -J -t ${shellWord(topic)}${partition === '' ? '' : ` -p ${partition}`}`;
+  if (headers.some((header) => header.value.kind === 'base64')) record.headers_base64 = headers.flatMap((header) => [toBase64(header.name), asBase64(header.value)]);
+  else if (headers.length) record.headers = headers.flatMap((header) => [header.name, contentOf(header.value)]);
+  return `printf '%s\\n' ${shellWord(JSON.stringify(record))} | penstock produce -b ${shellWord(broker)} -J -t ${shellWord(topic)}${partition === '' ? '' : ` -p ${partition}`}`;
+}
+
+/** This broker's advertised address, or a placeholder where the user may not see it. */
+function useBrokerAddress() {
+  const { data } = usePolled(seesCluster(useDaemon()) ? 'cluster' : null, false);
+  return data?.brokers.find(({ id }) => id === data.node_id)?.address ?? 'HOST:PORT';
 }
 
 const looksLikeJson = ({ kind, content }) => kind === 'text' && /^\s*[{[]/.test(content);
@@ -54,6 +71,7 @@ const isCut = (record) => [record.key, record.value, ...record.headers.map((head
 
 function Form({ topic, initial }) {
   const [record, setRecord] = useState(initial);
+  const broker = useBrokerAddress();
   const [doubt, setDoubt] = useState(false);
   const set = (change) => {
     setDoubt(false);
@@ -83,7 +101,7 @@ function Form({ topic, initial }) {
     <${Refused} problem=${produce.problem} />
     <div class="buttons">
       <button class="main" disabled=${produce.busy}>${doubt ? 'Send anyway' : 'Send'}</button>
-      <${Copy} text=${command(topic, record)}>Copy as command<//>
+      <${Copy} text=${command(topic, record, broker)}>Copy as command<//>
     </div>
   </form>`;
 }
@@ -95,9 +113,9 @@ export function Produce({ names: [topic], values: { copy } }) {
   const [initial, setInitial] = useState(copy ? null : FRESH);
   const load = useAction(async () => {
     const [partition, offset] = copy.split('/');
-    const record = await get(api`topics/${topic}/records/${partition}/${offset}`);
+    const record = await get(api`topics/${topic}/records/${partition}/${offset}?isolation=read_uncommitted`);
     if (isCut(record)) throw new Error('This record is too large to be sent from here. Use: penstock consume -J … | penstock produce -J');
-    const headers = record.headers.map(({ name, value }) => ({ name, value: toForm(value) }));
+    const headers = record.headers.map(({ name, value }) => ({ name, value: toForm(value, true) }));
     setInitial({ partition: '', key: toForm(record.key), value: toForm(record.value), headers });
   });
   useEffect(() => {

@@ -1,14 +1,11 @@
 // One record: what it says, as JSON, text or bytes.
 import { html, useState } from './preact.js';
-import { api, query, readLines, useDaemon, usePolled } from './api.js';
-import { Badge, Copy, Heading, Loaded, Preview, Refused, Table, go, link, useAction } from './parts.js';
-import { ago, bytes, count, hexDump, indentJson, readFramed, time } from './text.js';
+import { api, query, readLines, usePolled, useTopicRights } from './api.js';
+import { Badge, Copy, Heading, Loaded, Preview, Refused, Table, TransactionState, go, link, useAction } from './parts.js';
+import { ago, bytes, count, hexDump, indentJson, readFramed, time, toBase64, zone } from './text.js';
 
-function toBase64(text) {
-  let binary = '';
-  for (const byte of new TextEncoder().encode(text)) binary += String.fromCharCode(byte);
-  return btoa(binary);
-}
+// a record that is opened by its offset is shown whatever became of its transaction
+const ANY = { isolation: 'read_uncommitted' };
 
 /** The ways a part can be shown, the best one first. */
 function views(part) {
@@ -34,7 +31,7 @@ function Part({ title, part, path }) {
       <span class="dim">${bytes(part.bytes)}</span>
       <select aria-label=${`Show the ${title.toLowerCase()} as`} value=${name} onChange=${(e) => choose(e.target.value)}>${ways.map(([way]) => html`<option>${way}</option>`)}</select>
       <${Copy} text=${name === 'Bytes' ? text : (part.text ?? text)} />
-      <a class="button" href=${`api/v1/${path}`} download>Download</a>
+      <a class="button" href=${`api/v1/${path}${query(ANY)}`} download>Download</a>
     </div>
     ${part.cut && html`<p class="note">This is the beginning. The whole ${title.toLowerCase()} has ${bytes(part.bytes)}: download it.</p>`}
     <pre class=${`payload ${name === 'Bytes' ? 'bytes' : ''}`} tabindex="0" role="region" aria-label=${`${title} as ${name}`}>${text}</pre>
@@ -45,32 +42,32 @@ const Fact = ({ name, children }) => html`<div><dt>${name}</dt><dd>${children}</
 
 export function OneRecord({ names: [topic, partition, offset] }) {
   const path = api`topics/${topic}/records/${partition}/${offset}`;
-  const polled = usePolled(path, false);
-  const { can_write } = useDaemon();
+  const polled = usePolled(path + query(ANY), false);
+  const may = useTopicRights(topic);
   const { previous, next, value } = polled.data || {};
   const framed = value && readFramed(value);
   // compaction and transactions leave gaps, so the neighbour is searched for
   const step = useAction(async (from) => {
     let found = null;
-    await readLines(`${api`topics/${topic}/records`}${query({ from, limit: 1, max_bytes: 0 })}`, undefined, ({ record }) => (found ??= record));
+    await readLines(`${api`topics/${topic}/records`}${query({ from, limit: 1, max_bytes: 0, ...ANY })}`, undefined, ({ record }) => (found ??= record));
     if (!found) throw new Error('There is no other record on this side.');
     go(link(['topics', topic, 'records', partition, String(found.offset)]));
   });
   const actions = html`
     ${previous != null && html`<button type="button" disabled=${step.busy} onClick=${() => step.run(`newest:${partition}=${offset}`)}>Previous</button>`}
     ${next != null && html`<button type="button" disabled=${step.busy} onClick=${() => step.run(`at:${partition}=${next}`)}>Next</button>`}
-    ${can_write && polled.data && html`<a class="button" href=${link(['topics', topic, 'produce'], { copy: `${partition}/${offset}` })}>Resend…</a>`}
+    ${may('WRITE') && polled.data && html`<a class="button" href=${link(['topics', topic, 'produce'], { copy: `${partition}/${offset}` })}>Resend…</a>`}
   `;
   return html`
     <${Heading} path=${[['Topics', '#/topics'], [topic, link(['topics', topic])]]} title=${`${topic} ${partition}/${offset}`} actions=${actions}>Partition ${partition}, offset ${offset}<//>
     <${Refused} problem=${step.problem} />
     <${Loaded} from=${polled}>${(r) => html`
       <dl class="facts">
-        <${Fact} name=${r.time_type === 'append' ? 'Written' : 'Created'}>${time(r.time_ms)} <span class="dim">${ago(r.time_ms)}</span><//>
+        <${Fact} name=${r.time_type === 'append' ? 'Written' : 'Created'}>${time(r.time_ms)} ${r.time_ms != null && zone(r.time_ms)} <span class="dim">${ago(r.time_ms)}</span><//>
         <${Fact} name="Size">${bytes(r.bytes)}<//>
         <${Fact} name="Compression">${r.codec}<//>
         ${framed && html`<${Fact} name="Schema">${framed.schema}${framed.text == null && ' (perhaps)'}<//>`}
-        ${r.producer_id != null && r.producer_id >= 0 && html`<${Fact} name="Producer">${r.producer_id}${r.transactional && html` <${Badge}>transactional<//>`}<//>`}
+        ${r.producer_id != null && r.producer_id >= 0 && html`<${Fact} name="Producer">${r.producer_id}${r.transactional && html` <${Badge}>transactional<//>`}<${TransactionState} of=${r} /><//>`}
       </dl>
       <${Part} title="Key" part=${r.key} path=${`${path}/key`} />
       <${Part} title="Value" part=${r.value} path=${`${path}/value`} />
@@ -80,7 +77,7 @@ export function OneRecord({ names: [topic, partition, offset] }) {
           { title: 'Name', cell: (h) => h.name },
           { title: 'Value', wide: true, cell: (h) => html`<${Preview} part=${h.value} />` },
           { title: 'Size', number: true, less: 2, cell: (h) => h.value && bytes(h.value.bytes) },
-          { title: 'Whole', cell: (h) => h.value && html`<a href=${`api/v1/${path}/headers/${h.i}`} download aria-label=${`Download ${h.name}`}>Download</a>` },
+          { title: 'Whole', cell: (h) => h.value && html`<a href=${`api/v1/${path}/headers/${h.i}${query(ANY)}`} download aria-label=${`Download ${h.name}`}>Download</a>` },
         ]} />`}
     `}<//>
   `;

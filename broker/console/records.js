@@ -1,18 +1,24 @@
 // A topic's records: the newest first, or what a search finds.
 import { html, useCallback, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
 import { api, query, readLines, useDaemon, usePolled } from './api.js';
-import { Empty, Field, Preview, Refused, Table, TopicHead, go, link } from './parts.js';
-import { ago, bytes, count, plural, time } from './text.js';
+import { Empty, Field, Preview, Refused, Table, TopicHead, TransactionState, go, link } from './parts.js';
+import { ago, bytes, count, plural, time, zoneName } from './text.js';
 
 const ROWS_MAX = 500;
 const SHOW_MS = 100; // rows are drawn together
-const NOTHING = { rows: [], found: 0, runs: false, progress: null, end: null, problem: null };
+const NOTHING = { rows: [], found: 0, unsearched: 0, runs: false, progress: null, end: null, problem: null };
 
 const place = (record) => `${record.partition}/${record.offset}`;
 
+// The rows and the scroll position of a finished search, while the user looks at its records: {hash, state, top}
+let left = null;
+addEventListener('hashchange', () => {
+  if (left && location.hash !== left.hash && !/^#\/topics\/[^/]+\/records\//.test(location.hash)) left = null;
+});
+
 /** Reads an answer in lines into at most ROWS_MAX rows. */
-function useSearch(topic) {
-  const [state, setState] = useState(NOTHING);
+function useSearch(topic, initial) {
+  const [state, setState] = useState(initial ?? NOTHING);
   const control = useRef(null);
   const stop = useCallback(() => control.current?.abort(), []);
   useEffect(() => stop, []);
@@ -26,13 +32,14 @@ function useSearch(topic) {
       clearTimeout(timer);
       timer = 0;
       if (control.current !== mine) return;
-      const { rows, found, ...rest } = fresh;
+      const { rows, found, unsearched = 0, ...rest } = fresh;
       fresh = { rows: [], found: 0 };
       setState((old) => ({
         ...old,
         ...rest,
         ...more,
         found: old.found + found,
+        unsearched: old.unsearched + unsearched,
         rows: asked.follow ? [...rows.reverse(), ...old.rows].slice(0, ROWS_MAX) : [...old.rows, ...rows].slice(-ROWS_MAX),
       }));
     };
@@ -45,7 +52,10 @@ function useSearch(topic) {
           if (fresh.rows.length > ROWS_MAX) fresh.rows.shift();
         }
         if (progress) fresh.progress = progress;
-        if (end) fresh.end = last = end;
+        if (end) {
+          fresh.end = last = end;
+          fresh.unsearched = end.records_not_searched;
+        }
         timer ||= setTimeout(show, SHOW_MS);
       });
       show({ runs: false });
@@ -65,6 +75,9 @@ const ENDS = {
   time: 'the search pauses after a minute',
   limit: 'there may be more',
   stopped: 'stopped before the end',
+  deleted: 'the topic was deleted',
+  denied: 'your login or permission was withdrawn',
+  'out of memory': 'the broker ran out of memory',
 };
 
 function outcome({ runs, found, end, progress }, follows) {
@@ -73,6 +86,7 @@ function outcome({ runs, found, end, progress }, follows) {
   const share = progress?.share != null && !follows ? ` (${Math.round(progress.share * 100)} %)` : '';
   if (runs) return follows ? `${plural(found, 'record')}, waiting for more` : `${count(found)} found, searching${read}${share}`;
   if (!end) return '';
+  if (found === 0 && end.reason === 'end') return ''; // the notes below say why
   return `${plural(found, 'record')}${ENDS[end.reason] ? `; ${ENDS[end.reason]}${end.reason === 'limit' ? '' : read + share}` : ''}`;
 }
 
@@ -96,7 +110,7 @@ function writeForm({ start, at, offset, ...values }) {
 }
 
 const FILTERS = ['partition', 'key', 'value', 'header', 'match', 'path', 'equals'];
-const RARE = ['partition', 'header', 'match', 'path', 'equals'];
+const RARE = ['partition', 'header', 'match', 'path', 'equals', 'isolation'];
 
 function Search({ topic, values, runs, stop, again }) {
   const [form, setForm] = useState(readForm(values));
@@ -124,7 +138,7 @@ function Search({ topic, values, runs, stop, again }) {
           ${!['newest', 'oldest', 'time', 'offset'].includes(form.start) && html`<option value=${form.start}>Where it paused</option>`}
         </select>
       <//>
-      ${form.start === 'time' && html`<${Field} label="Time"><input type="datetime-local" step="1" required value=${form.at} onInput=${set('at')} /><//>`}
+      ${form.start === 'time' && html`<${Field} label=${`Time (${zoneName})`}><input type="datetime-local" step="1" required value=${form.at} onInput=${set('at')} /><//>`}
       ${form.start === 'offset' && html`<${Field} label="Offset"><input inputmode="numeric" pattern="[0-9]+" required value=${form.offset} onInput=${set('offset')} /><//>`}
       ${text('value', 'Value has')}
       ${text('key', 'Key has')}
@@ -137,20 +151,24 @@ function Search({ topic, values, runs, stop, again }) {
       <div class="tools">
         ${text('partition', 'Partitions', '0,1')}
         ${text('header', 'Header', 'name or name:value')}
-        ${text('path', 'JSON value at', '$.order.id')}
+        ${text('path', 'JSON value at', '$.items[*].sku')}
         ${text('equals', 'is')}
         <${Field} label="Texts are">
           <select value=${form.match ?? 'text'} onChange=${set('match')}><option value="text">plain</option><option value="regex">regular expressions</option></select>
         <//>
+        <${Field} label="Transactions">
+          <select value=${form.isolation ?? ''} onChange=${set('isolation')}><option value="">Committed only</option><option value="read_uncommitted">Also open and aborted</option></select>
+        <//>
       </div>
+      <small>Searches are case-sensitive. To ignore case, begin a regular expression with (?i).</small>
     </details>
   </form>`;
 }
 
-const columns = (topic) => [
-  { title: 'Offset', cell: (r) => html`<a href=${link(['topics', topic, 'records', String(r.partition), String(r.offset)])}>${r.offset}</a>` },
+const columns = (topic, leave) => [
+  { title: 'Offset', cell: (r) => html`<a href=${link(['topics', topic, 'records', String(r.partition), String(r.offset)])} onClick=${leave}>${r.offset}</a><${TransactionState} of=${r} />` },
   { title: 'Partition', number: true, less: 2, cell: (r) => r.partition },
-  { title: 'Time', less: 1, cell: (r) => html`<span class="time" title=${ago(r.time_ms)}>${time(r.time_ms)}</span>` },
+  { title: `Time (${zoneName})`, less: 1, cell: (r) => html`<span class="time" title=${ago(r.time_ms)}>${time(r.time_ms)}</span>` },
   { title: 'Key', wide: true, cell: (r) => html`<${Preview} part=${r.key} />` },
   { title: 'Value', wide: true, most: true, cell: (r) => html`<${Preview} part=${r.value} />` },
   { title: 'Size', number: true, less: 2, cell: (r) => bytes(r.bytes) },
@@ -159,21 +177,27 @@ const columns = (topic) => [
 function Nothing({ topic, filtered }) {
   const { data } = usePolled(api`topics/${topic}`, false);
   if (filtered) return html`<${Empty}>No record matches.<//>`;
+  if (!data) return null;
   return html`<${Empty} command=${`echo hello | penstock produce -t ${topic}`}>
-    ${data?.written_ms ? `No records from here on; the last one was written ${ago(data.written_ms)}, at ${time(data.written_ms)}.` : 'This topic has no records yet.'}
+    ${data?.written_ms ? `No committed records from here on; the last one was written ${ago(data.written_ms)}, at ${time(data.written_ms)}.` : 'This topic has no records yet.'}
   <//>`;
 }
 
 export function Records({ names: [topic], values }) {
   const { shows_records } = useDaemon();
-  const search = useSearch(topic);
+  const restored = useRef(left?.hash === location.hash ? left : null);
+  const search = useSearch(topic, restored.current?.state);
   const asked = { from: 'newest', limit: 50, max_bytes: 1024, ...values };
   const start = () => search.run(asked);
   const hidden = shows_records === false;
   useEffect(() => {
-    if (!hidden) start();
+    if (restored.current) scrollTo(0, restored.current.top);
+    else if (!hidden) start();
+    restored.current = left = null;
   }, [JSON.stringify(asked), hidden]);
-  const { rows, runs, end, problem, progress } = search;
+  const { rows, found, unsearched, runs, end, problem, progress } = search;
+  const leave = () => (left = runs ? null : { hash: location.hash, state: { ...NOTHING, rows, found, unsearched, end }, top: scrollY });
+  const isComplete = end?.reason === 'end' && !end.resume && !end.partitions_left_out && !end.held_back && !unsearched;
   const filtered = FILTERS.some((name) => values[name]);
   if (hidden) return html`<${TopicHead} topic=${topic} tab="Records" /><${Empty}>Records are not shown here (penstock.http.records).<//>`;
   return html`
@@ -182,8 +206,10 @@ export function Records({ names: [topic], values }) {
     <${Refused} problem=${problem} again=${start} />
     <p class="outcome dim" role="status">${outcome({ ...search, progress }, asked.follow)}</p>
     ${end?.partitions_left_out > 0 && html`<p class="note">Not searched, or not to the end: ${plural(end.partitions_left_out, 'partition')}, offline, damaged or on other brokers.</p>`}
-    ${rows.length > 0 && html`<${Table} caption="Records" columns=${columns(topic)} rows=${rows} id=${place} />`}
-    ${!runs && !problem && end && !rows.length && !end.resume && !end.partitions_left_out && end.reason !== 'stopped' && html`<${Nothing} topic=${topic} filtered=${filtered} />`}
+    ${unsearched > 0 && html`<p class="note">The filter could not be applied to ${plural(unsearched, 'record')}: not JSON, too large, or too costly for the pattern.</p>`}
+    ${end?.held_back > 0 && html`<p class="note">An open transaction holds back up to ${plural(end.held_back, 'record')}. <a href=${link(['topics', topic], { ...values, isolation: 'read_uncommitted' })}>Show uncommitted records</a></p>`}
+    ${rows.length > 0 && html`<${Table} caption="Records" columns=${columns(topic, leave)} rows=${rows} id=${place} />`}
+    ${!runs && !problem && !rows.length && isComplete && html`<${Nothing} topic=${topic} filtered=${filtered} />`}
     ${!runs && end?.resume && html`<div class="pages"><button type="button" onClick=${() => search.run({ ...asked, from: end.resume }, true)}>Go on</button>
       ${search.found > rows.length && html`<span>The page keeps the last ${count(ROWS_MAX)}.</span>`}</div>`}
   `;

@@ -1,8 +1,8 @@
 // Resets a group's offsets: first the plan, then the deed.
 import { html, useState } from './preact.js';
-import { api, send, usePolled } from './api.js';
+import { groupPath, send, usePolled } from './api.js';
 import { Field, Heading, Loaded, Refused, Table, link, useAction } from './parts.js';
-import { count, plural } from './text.js';
+import { count, plural, zoneName } from './text.js';
 
 const ROWS_MAX = 500;
 
@@ -33,11 +33,11 @@ const summary = ({ again, skipped }) =>
   [again > 0 && `${plural(again, 'record')} will be read again`, skipped > 0 && `${plural(skipped, 'record')} will be skipped`].filter(Boolean).join(', ') || 'No offset changes';
 
 export function Reset({ names: [group] }) {
-  const offsets = usePolled(api`groups/${group}/offsets`, false);
+  const offsets = usePolled(groupPath(group, '/offsets'), false);
   const [form, setForm] = useState({ to: 'earliest', value: '', topic: '', partitions: '' });
   const [plan, setPlan] = useState(null);
   const [done, setDone] = useState(null);
-  const path = api`groups/${group}/offsets`;
+  const path = groupPath(group, '/offsets');
   const set = (name) => (event) => {
     const { value } = event.target;
     setPlan(null); // it was for something else
@@ -70,7 +70,7 @@ export function Reset({ names: [group] }) {
     <${Loaded} from=${offsets}>${({ partitions }) => html`<form class="column" onSubmit=${submit}>
       <div class="tools">
         <${Field} label="Go to"><select value=${form.to} onChange=${set('to')}>${Object.entries(WAYS).map(([way, text]) => html`<option value=${way}>${text}</option>`)}</select><//>
-        ${form.to === 'time' && html`<${Field} label="Time"><input type="datetime-local" step="1" required value=${form.value} onInput=${set('value')} /><//>`}
+        ${form.to === 'time' && html`<${Field} label=${`Time (${zoneName})`}><input type="datetime-local" step="1" required value=${form.value} onInput=${set('value')} /><//>`}
         ${form.to === 'offset' && html`<${Field} label="Offset"><input type="number" min="0" required value=${form.value} onInput=${set('value')} /><//>`}
         ${form.to === 'shift' && html`<${Field} label="Records" hint="+1 skips one, -1 repeats one"><input type="number" required value=${form.value} onInput=${set('value')} /><//>`}
       </div>

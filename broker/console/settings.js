@@ -65,7 +65,7 @@ const columns = (changes) => [
   { title: 'Changes', less: 1, cell: (s) => (s.read_only || s.dynamic === false ? html`<span class="dim">at a restart</span>` : 'at once') },
 ];
 
-export function Settings({ path, values: { find, only } }) {
+export function Settings({ path, values: { find, only }, permitted = true }) {
   const { can_write } = useDaemon();
   const polled = usePolled(path, false);
   const [changed, setChanged] = useState(null);
@@ -79,7 +79,7 @@ export function Settings({ path, values: { find, only } }) {
       const word = (find ?? '').toLowerCase();
       const rows = settings.filter((s) => (!only || s.source !== 'default') && (s.name.includes(word) || s.text?.toLowerCase().includes(word)));
       return html`
-        ${rows.length > 0 && html`<${Table} caption="Settings" columns=${columns(can_write && setChanged)} rows=${rows} id=${(s) => s.name} />`}
+        ${rows.length > 0 && html`<${Table} caption="Settings" columns=${columns(can_write && permitted && setChanged)} rows=${rows} id=${(s) => s.name} />`}
         <div class="pages"><span role="status">${rows.length === settings.length ? plural(rows.length, 'setting') : `${count(rows.length)} of ${plural(settings.length, 'setting')}`}</span></div>
       `;
     }}<//>

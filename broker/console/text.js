@@ -15,7 +15,7 @@ export function bytes(n) {
   if (n == null) return NONE;
   let unit = 0;
   for (; Math.abs(n) >= 999.5 && unit < UNITS.length - 1; unit++) n /= 1000;
-  return `${unit ? short.format(n) : whole.format(n)} ${UNITS[unit]}`;
+  return `${unit ? short.format(n) : whole.format(Math.round(n))} ${UNITS[unit]}`;
 }
 
 export const byteRate = (n) => (n == null ? NONE : `${bytes(n)}/s`);
@@ -39,6 +39,9 @@ export function span(ms) {
   return words.join(' ') || `${Math.round(ms)} ms`;
 }
 
+/** "3 minutes": the largest unit alone. */
+export const roughSpan = (ms) => span(ms).split(' ').slice(0, 2).join(' ');
+
 /** "3 minutes ago": the largest unit alone. */
 export function ago(ms, now = Date.now()) {
   if (ms == null) return 'never';
@@ -58,11 +61,21 @@ export function time(ms) {
   return `${d.getFullYear()}-${two(d.getMonth() + 1)}-${two(d.getDate())} ${two(d.getHours())}:${two(d.getMinutes())}:${two(d.getSeconds())}.${String(d.getMilliseconds()).padStart(3, '0')}`;
 }
 
+/** "UTC+01:00": the time zone that `time` uses at that moment. */
+export function zone(ms = Date.now()) {
+  const east = -Math.round(new Date(ms).getTimezoneOffset());
+  return east ? `UTC${east > 0 ? '+' : '-'}${two(Math.floor(Math.abs(east) / 60))}:${two(Math.abs(east) % 60)}` : 'UTC';
+}
+
+/** "Europe/Berlin": for a column or a field, whose times may lie on both sides of a clock change. */
+export const zoneName = Intl.DateTimeFormat().resolvedOptions().timeZone ?? zone();
+
 /** What a setting's value means: "7 days" of 604800000 ms; nothing where the value says it. */
 export function meaning(value, unit) {
   const n = Number(value);
   if (value === '' || value == null || !Number.isFinite(n)) return '';
   if (n > Number.MAX_SAFE_INTEGER) return 'no limit'; // Kafka's largest
+  if (n === -2 && (unit === 'ms' || unit === 'bytes')) return `same as retention.${unit}`; // local.retention.*
   if (unit === 'ms') return n < 0 ? 'no limit' : n >= 1000 ? span(n) : '';
   if (unit === 'bytes') return n < 0 ? 'no limit' : n >= 1000 ? bytes(n) : '';
   return '';
@@ -134,7 +147,14 @@ export function readFramed({ base64 }) {
   } catch {
     // Avro, Protobuf, or something else
   }
-  return from === 5 ? { schema, text: null } : null;
+  // no schema has the id 0, and eight bytes are far more often a number
+  return from === 5 && schema > 0 && data.length !== 8 ? { schema, text: null } : null;
+}
+
+export function toBase64(text) {
+  let binary = '';
+  for (const byte of new TextEncoder().encode(text)) binary += String.fromCharCode(byte);
+  return btoa(binary);
 }
 
 export const hexWords = (bytes) => [...bytes].map(hex).join(' ');

@@ -1,6 +1,6 @@
 // A topic's partitions and settings.
 import { html, useState } from './preact.js';
-import { api, query, send, useDaemon, usePolled } from './api.js';
+import { api, query, seesCluster, send, useDaemon, usePolled, useTopicRights } from './api.js';
 import { Badge, Confirm, Dialog, Field, Loaded, Pages, Refused, Table, TopicHead, go, link, useAction } from './parts.js';
 import { Replicas } from './replicas.js';
 import { Settings } from './settings.js';
@@ -80,10 +80,12 @@ function Move({ topic, partitions, dirs, onDone, onClose }) {
 }
 
 export function Partitions({ names: [topic], values }) {
-  const { can_write, alone = true } = useDaemon();
+  const daemon = useDaemon();
+  const { can_write, alone = true } = daemon;
+  const may = useTopicRights(topic);
   const [dialog, setDialog] = useState(null);
   const polled = usePolled(`${api`topics/${topic}/partitions`}${query({ after: values.after, limit: 100 })}`);
-  const { dirs } = usePolled('dirs', false).data || {};
+  const { dirs } = usePolled(seesCluster(daemon) ? 'dirs' : null, false).data || {};
   const close = () => setDialog(null);
   const done = () => {
     close();
@@ -92,9 +94,9 @@ export function Partitions({ names: [topic], values }) {
   const { partitions, total } = polled.data || {};
   const ours = partitions?.filter((p) => p.dir);
   const actions = can_write && partitions?.length > 0 && html`
-    <button type="button" onClick=${() => setDialog('add')}>Add partitions…</button>
+    ${may('ALTER') && html`<button type="button" onClick=${() => setDialog('add')}>Add partitions…</button>`}
     ${dirs?.length > 1 && ours.length > 0 && html`<button type="button" onClick=${() => setDialog('move')}>Move…</button>`}
-    <button type="button" onClick=${() => setDialog('delete')}>Delete records…</button>
+    ${may('DELETE') && html`<button type="button" onClick=${() => setDialog('delete')}>Delete records…</button>`}
   `;
   return html`
     <${TopicHead} topic=${topic} tab="Partitions" actions=${actions} />
@@ -109,7 +111,7 @@ export function Partitions({ names: [topic], values }) {
 }
 
 export function TopicSettings({ names: [topic], values }) {
-  const { can_write } = useDaemon();
+  const may = useTopicRights(topic);
   const [deletes, setDeletes] = useState(false);
   const { data } = usePolled(api`topics/${topic}`, false);
   const remove = async () => {
@@ -117,8 +119,8 @@ export function TopicSettings({ names: [topic], values }) {
     go('#/topics');
   };
   return html`
-    <${TopicHead} topic=${topic} tab="Settings" actions=${can_write && html`<button type="button" class="danger" onClick=${() => setDeletes(true)}>Delete topic…</button>`} />
-    <${Settings} path=${api`topics/${topic}/settings`} values=${values} />
+    <${TopicHead} topic=${topic} tab="Settings" actions=${may('DELETE') && html`<button type="button" class="danger" onClick=${() => setDeletes(true)}>Delete topic…</button>`} />
+    <${Settings} path=${api`topics/${topic}/settings`} values=${values} permitted=${may('ALTER_CONFIGS')} />
     ${deletes && html`<${Confirm} title="Delete topic" button="Delete" word=${topic} act=${remove} onClose=${() => setDeletes(false)}>
       <p>Deletes the topic${data && ` with ${bytes(data.bytes)} in ${plural(data.partitions, 'partition')}`}, for good.</p>
     <//>`}

@@ -2,23 +2,29 @@
 import { html, useState } from './preact.js';
 import { query, send, useDaemon, usePolled } from './api.js';
 import { Badge, Dialog, Empty, Field, Find, Heading, Loaded, Pages, Refused, Table, go, link, refine, useAction } from './parts.js';
-import { ago, bytes, count, plural, rate, span } from './text.js';
+import { NONE, ago, bytes, count, plural, rate, span } from './text.js';
 
 const retention = (topic) => {
+  if (topic.cleanup == null) return NONE; // offline, on other brokers, or not permitted
   if (topic.cleanup === 'compact') return 'newest of each key';
   const limits = [topic.retention_ms >= 0 && span(topic.retention_ms), topic.retention_bytes >= 0 && bytes(topic.retention_bytes)].filter(Boolean);
   return limits.join(', ') || 'for ever';
 };
 
+// compaction and transactions leave gaps between offsets
+function records({ records_at_most: most, offline_partitions: offline }) {
+  if (offline > 0) return html`<${Badge} kind="bad">${plural(offline, 'partition')} offline<//>`;
+  return most === 0 ? '0' : html`<span title="At most: compaction and transactions leave gaps">≈ ${count(most)}</span>`;
+}
+
 const COLUMNS = [
   { title: 'Topic', name: 'name', wide: true, cell: (t) => html`<a href=${link(['topics', t.name])}>${t.name}</a>${t.internal && html` <${Badge}>internal<//>`}` },
   { title: 'Partitions', number: true, less: 1, cell: (t) => count(t.partitions) },
   { title: 'Size', name: '-bytes', number: true, cell: (t) => bytes(t.bytes) },
-  // compaction and transactions leave gaps between offsets
-  { title: 'Records', name: '-records', number: true, less: 2, cell: (t) => html`<span title="At most: compaction and transactions leave gaps">≈ ${count(t.records_at_most)}</span>` },
+  { title: 'Records', name: '-records', number: true, less: 2, cell: records },
   { title: 'Rate', name: '-rate', number: true, less: 1, cell: (t) => rate(t.records_per_s) },
   { title: 'Kept', less: 1, cell: retention },
-  { title: 'Last write', less: 2, cell: (t) => ago(t.written_ms) },
+  { title: 'Last write', less: 2, cell: (t) => (t.written_ms == null ? NONE : ago(t.written_ms)) },
 ];
 
 function Create({ onClose }) {
@@ -48,13 +54,14 @@ function Create({ onClose }) {
 const isNarrowed = ({ find, after }) => find || after;
 
 export function Topics({ values }) {
-  const { can_write } = useDaemon();
+  const { can_write, can_create_topics, alone } = useDaemon();
   const [creates, setCreates] = useState(false);
   const { find, internal, after, sort = 'name' } = values;
   const polled = usePolled(`topics${query({ find, internal, after, sort, limit: 100 })}`);
   const to = (changes) => link(['topics'], { ...values, ...changes });
   return html`
-    <${Heading} actions=${can_write && html`<button type="button" class="main" onClick=${() => setCreates(true)}>Create topic</button>`}>Topics<//>
+    <${Heading} actions=${can_write && can_create_topics && html`<button type="button" class="main" onClick=${() => setCreates(true)}>Create topic</button>`}>Topics<//>
+    ${alone === false && html`<p class="outcome dim">Sizes, records and rates count only the replicas on this broker.</p>`}
     <div class="tools">
       <${Find} label="Find a topic" value=${find} />
       <label class="check"><input type="checkbox" checked=${!!internal} onChange=${(e) => refine({ internal: e.target.checked })} /> Internal ones</label>

@@ -121,6 +121,69 @@ test('resend a record with changes', () =>
     assert.equal(daemon.command(['consume', 'orders', '-p', '1', '-o', 'beginning', '-e', '-f', '%k %s %h']), `customer-1 {"id":${LARGE},"again":[]} trace=abc,${MARKUP}=`);
   }));
 
+test('a resent record and its copied command keep line endings and binary headers', () =>
+  inPage('topics', async (page) => {
+    daemon.command(['produce', '-J', '-t', 'payments', '-p', '2'], `${JSON.stringify({ payload: 'a\r\nb', headers_base64: ['aA==', '/wA='] })}\n`);
+    await page.evaluate(() => (location.hash = '#/topics/payments/produce?copy=2/0'));
+    await page.getByRole('textbox', { name: 'Value', exact: true }).fill('a\nb\nc');
+    await page.getByLabel('Partition').fill('2');
+    await page.evaluate(() => (navigator.clipboard.writeText = async (text) => (globalThis.copied = text)));
+    await page.waitForFunction((port) => {
+      [...document.querySelectorAll('form .buttons button')].at(-1).click();
+      return globalThis.copied?.includes(`-b 127.0.0.1:${port} `);
+    }, daemon.port);
+    assert((await page.evaluate(() => globalThis.copied)).includes('"payload":"a\\r\\nb\\r\\nc","headers_base64":["aA==","/wA="]'));
+    await button(page, 'Send').click();
+    await page.getByRole('heading', { name: 'Partition 2, offset 1' }).waitFor();
+    assert.equal(daemon.command(['consume', 'payments', '-p', '2', '-o', '1', '-e', '-f', '%s']), 'a\r\nb\r\nc');
+  }));
+
+test('loaded rows are still there after a look at one of them', () =>
+  inPage('topics/orders?partition=0&limit=3', async (page) => {
+    await button(page, 'Go on').click();
+    await row(page, '2').getByRole('link').click();
+    await page.getByText(/UTC\+05:30/).waitFor();
+    await page.goBack();
+    await page.getByRole('columnheader', { name: /Time \(Asia\// }).waitFor();
+    assert.deepEqual(await page.getByRole('rowheader').allInnerTexts(), ['7', '6', '5', '4', '3', '2']);
+  }, { timezoneId: 'Asia/Kolkata' }));
+
+test('a search that could not see everything does not report that nothing matches', () =>
+  inPage('topics/orders?path=$.id&equals=0', async (page) => {
+    await page.getByText(/could not be applied to \d+ records/).waitFor();
+    assert.equal(await page.getByText(/No record matches|^0 records/).count(), 0);
+    await page.route('**/topics/empty/records?*', (route) => route.fulfill({ body: `${JSON.stringify({ end: { reason: 'end', resume: null, held_back: 6 } })}\n` }));
+    await page.evaluate(() => (location.hash = '#/topics/empty'));
+    await page.getByRole('link', { name: 'Show uncommitted records' }).click();
+    await page.waitForURL(/isolation=read_uncommitted/);
+    assert.equal(await page.getByText(/no records|^0 records/i).count(), 0);
+  }));
+
+test('a group named ".." can be opened', () =>
+  inPage('groups', async (page) => {
+    daemon.command(['groups', 'reset-offsets', '..', '-t', 'orders:0', '--to-offset', '5', '--execute']);
+    await page.reload();
+    await page.getByRole('link', { name: '..', exact: true }).click();
+    assert.match(await row(page, 'orders').innerText(), /orders\s+0\s+5\s+8\s+3/);
+  }));
+
+test('numbers and bytes are not shown as what they are not', () =>
+  inPage('disk', async (page) => {
+    const shown = await page.evaluate(async () => {
+      const { byteRate, meaning, readFramed } = await import('./console/text.js');
+      return [byteRate(977.679), meaning('-2', 'ms'), readFramed({ base64: 'AAAAAAAAACo=' }), readFramed({ base64: 'AAABm1hQAAA=' })];
+    });
+    assert.deepEqual(shown, ['978 B/s', 'same as retention.ms', null, null]);
+  }));
+
+test('the table of connections fits a laptop', () =>
+  inPage('topics', async (page) => {
+    const one = { id: '1', address: '[2001:db8:85a3::8a2e:370:7334]:54321', client_id: 'consumer-warehouse-inventory-1-5f3c9a7e-8d21', user: 'warehouse', software: 'confluent-kafka-python', version: '2.6.1-rdkafka-2.6.1', listener: 'SASL_PLAINTEXT', age_s: 86399, idle_s: 3599, requests: 123456789, received_bytes: 999e6, sent_bytes: 999e6, waiting_bytes: 999e3 };
+    await answer(page, 'connections*', { total: 1, next: null, connections: [one] });
+    await page.getByRole('link', { name: 'Connections' }).click();
+    assert(await page.getByRole('region', { name: 'Connections' }).evaluate((table) => table.scrollWidth <= table.clientWidth));
+  }, { viewport: { width: 1366, height: 768 } }));
+
 test('create a topic, by keyboard alone', () =>
   inPage('', async (page) => {
     const press = async (...keys) => {
@@ -256,6 +319,7 @@ const VIEWS = {
   groups: 'billing',
   'groups/billing': 'Committed',
   'groups/billing/reset': 'Show the plan',
+  errors: 'Refresh',
   cluster: 'penstock cluster promote --dry-run DIRECTORY',
   connections: 'Address',
   disk: 'online',
@@ -341,9 +405,15 @@ test('who has to log in is asked by the browser, and sees what they may', async 
     const address = guarded.console;
     await inPage('', async (page) => {
       await page.getByText('alice', { exact: true }).waitFor();
+      await page.getByText('You see the topics and groups').waitFor();
+      assert.equal(await page.getByRole('alert').or(page.getByRole('link', { name: 'Disk' })).count(), 0);
       await page.getByRole('link', { name: 'Topics' }).first().click();
       await page.getByText('1 topic').waitFor();
-      await page.getByRole('link', { name: 'Disk' }).click();
+      assert.equal(await button(page, 'Create topic').count(), 0);
+      await page.getByRole('link', { name: 'open' }).click();
+      await page.getByText('This topic has no records yet').waitFor();
+      await page.getByRole('link', { name: 'Produce' }).waitFor({ state: 'detached' });
+      await page.evaluate(() => (location.hash = '#/disk'));
       await page.getByRole('alert').waitFor();
     }, { address, httpCredentials: { username: 'alice', password: 'her secret' }, allowed: /401|403/ });
   } finally {
