@@ -41,7 +41,7 @@ async function ask(path, options) {
     answer = await fetch(`api/v1/${path}`, options);
   } catch (error) {
     if (error.name === 'AbortError') throw error;
-    throw new Problem(0, { title: 'No answer', detail: 'penstockd does not answer at this address.' });
+    throw new Problem(0, { title: 'No response', detail: 'The broker does not respond at this address.' });
   }
   if (answer.ok) return answer;
   throw new Problem(answer.status, await answer.json().catch(() => ({})));

@@ -64,11 +64,11 @@ function useScreen() {
 }
 
 const KEYS = [
-  ['/', 'Find'],
+  ['/', 'Search'],
   ['o', 'Overview'],
   ['t', 'Topics'],
   ['g', 'Groups'],
-  ['?', 'This list'],
+  ['?', 'Show this list'],
   ['Esc', 'Close'],
 ];
 const PLACES = { o: '#/', t: '#/topics', g: '#/groups' };
@@ -98,10 +98,10 @@ function useKeys(showHelp) {
 }
 
 function Help({ off, turn, onClose }) {
-  return html`<${Dialog} title="Keys" onClose=${onClose}>
+  return html`<${Dialog} title="Keyboard shortcuts" onClose=${onClose}>
     <dl class="keys">${KEYS.map(([key, what]) => html`<div><dt><kbd>${key}</kbd></dt><dd>${what}</dd></div>`)}</dl>
-    <label class="check"><input type="checkbox" checked=${!off} onChange=${turn} /> Single keys do this</label>
-    <p class="dim">Everything works by Tab and Enter, too. The same data is at <a href="api/v1/openapi.json">/api/v1</a> for programs.</p>
+    <label class="check"><input type="checkbox" checked=${!off} onChange=${turn} /> Enable single-key shortcuts</label>
+    <p class="dim">Tab and Enter also reach everything. The JSON API has the same data: <a href="api/v1/openapi.json">/api/v1</a>.</p>
   <//>`;
 }
 
@@ -112,10 +112,10 @@ function Tools({ daemon, showHelp }) {
   version.current ??= data?.version;
   return html`
     ${data && data.version !== version.current && html`<button type="button" onClick=${() => location.reload()}>New version: reload</button>`}
-    ${problem ? html`<span class="state bad">No answer</span>` : data?.user && html`<span class="state dim">${data.user}</span>`}
-    ${data && !data.can_write && html`<span class="state dim">Read only</span>`}
-    <button type="button" class="plain" aria-pressed=${paused} onClick=${pause}>${paused ? 'Paused' : 'Live'}</button>
-    <button type="button" class="plain" aria-label="Keys and help" onClick=${showHelp}>?</button>
+    ${problem ? html`<span class="state bad">No response</span>` : data?.user && html`<span class="state dim">${data.user}</span>`}
+    ${data && !data.can_write && html`<span class="state dim">Read-only</span>`}
+    <button type="button" class="plain" onClick=${pause}>${paused ? 'Resume updates' : 'Pause updates'}</button>
+    <button type="button" class="plain" aria-label="Keyboard shortcuts and help" onClick=${showHelp}>?</button>
   `;
 }
 

@@ -7,9 +7,9 @@ import { NONE, ago, bytes, count, plural } from './text.js';
 
 const PROBLEMS = {
   no_leader: ['bad', 'no leader'],
-  under_min_insync: ['bad', 'refuses acks=all'],
-  under_replicated: ['warn', 'lacks a replica'],
-  reassigned: ['', 'being moved'],
+  under_min_insync: ['bad', 'under min ISR'],
+  under_replicated: ['warn', 'under-replicated'],
+  reassigned: ['', 'reassigning'],
 };
 const STATES = { online: 'ok', active: 'ok', ready: 'ok', leaving: 'warn', fenced: 'bad', missing: 'bad' };
 const State = ({ of }) => html`<${Badge} kind=${STATES[of]}>${of === 'fenced' ? 'down' : of}<//>`;
@@ -23,9 +23,9 @@ function since(partition) {
 const TROUBLED = [
   { title: 'Partition', wide: true, cell: (p) => html`<a href=${link(['topics', p.topic, 'partitions'], { after: p.partition > 0 && p.partition - 1 })}>${p.topic} ${p.partition}</a>` },
   { title: 'State', wide: true, most: true, cell: (p) => html`<${Badge} kind=${PROBLEMS[p.problem][0]}>${PROBLEMS[p.problem][1]}<//> ${lacking(p).map(why).join('; ')}` },
-  { title: 'Since', less: 2, cell: since },
+  { title: 'Last caught up', less: 2, cell: since },
   { title: 'Leader', number: true, less: 1, cell: (p) => p.leader ?? NONE },
-  { title: 'In sync', less: 1, cell: (p) => `${p.isr.join(', ') || 'none'} of ${p.replicas.map(({ broker }) => broker).join(', ')}` },
+  { title: 'ISR', less: 1, cell: (p) => `${p.isr.join(', ') || 'none'} of ${p.replicas.map(({ broker }) => broker).join(', ')}` },
 ];
 
 function Troubled({ values, node }) {
@@ -35,20 +35,20 @@ function Troubled({ values, node }) {
   return html`<${Loaded} from=${polled}>${({ partitions, total, next }) =>
     partitions.length || find || after
       ? html`
-          <h2>Partitions to watch</h2>
-          <div class="tools"><${Find} label="Find a topic" value=${find} /></div>
-          ${partitions.length > 0 && html`<${Table} caption="Partitions to watch" columns=${TROUBLED} rows=${partitions} id=${(p) => `${p.topic} ${p.partition}`} />`}
+          <h2>Partitions that need attention</h2>
+          <div class="tools"><${Find} label="Search topics" value=${find} /></div>
+          ${partitions.length > 0 && html`<${Table} caption="Partitions that need attention" columns=${TROUBLED} rows=${partitions} id=${(p) => `${p.topic} ${p.partition}`} />`}
           <${Pages} what=${plural(total, 'partition')} next=${next} after=${after} to=${to} />
-          <p class="dim">Only a leader knows how far others are, and since when: here those of broker ${node} are told.</p>`
-      : html`<p><${Badge} kind="ok">OK<//> Every partition has its leader, and all replicas are in sync.</p>`}<//>`;
+          <p class="dim">Follower lag is shown only for the partitions that broker ${node} leads.</p>`
+      : html`<p><${Badge} kind="ok">OK<//> Every partition that you may see has a leader, and all its replicas are in sync.</p>`}<//>`;
 }
 
 const brokers = (node) => [
-  { title: 'Broker', cell: (b) => html`${b.id}${b.id === node && html` <span class="dim">this one</span>`}` },
+  { title: 'Broker', cell: (b) => html`${b.id}${b.id === node && html` <span class="dim">this broker</span>`}` },
   { title: 'State', cell: (b) => html`<${State} of=${b.state} />` },
   { title: 'Address', less: 2, cell: (b) => b.address ?? NONE },
   { title: 'Rack', less: 1, cell: (b) => b.rack ?? NONE },
-  { title: 'Leads', number: true, cell: (b) => count(b.leads) },
+  { title: 'Leader of', number: true, cell: (b) => count(b.leads) },
   { title: 'Replicas', number: true, cell: (b) => count(b.replicas) },
   { title: 'Size', number: true, less: 1, cell: (b) => bytes(b.bytes) },
 ];
@@ -56,7 +56,7 @@ const brokers = (node) => [
 const CONTROLLERS = [
   { title: 'Controller', cell: (c) => c.id },
   { title: 'State', cell: (c) => html`<${State} of=${c.state} />` },
-  { title: 'Records behind', number: true, cell: (c) => count(c.behind) },
+  { title: 'Lag', number: true, cell: (c) => count(c.behind) },
 ];
 
 export function Cluster({ values }) {
@@ -66,9 +66,9 @@ export function Cluster({ values }) {
     <${Heading}>Cluster<//>
     <${Loaded} from=${polled}>${(now) =>
       now.alone
-        ? html`<${Empty} command="penstock cluster promote --dry-run DIRECTORY">This broker is alone, and needs no other. To make it the first of a cluster, begin with its data directory:<//>`
+        ? html`<${Empty} command="penstock cluster promote --dry-run DIRECTORY">This broker runs standalone. To make it the first broker of a cluster, start with:<//>`
         : html`
-            ${controllers.data?.answered === false && html`<p class="note bad">No controller answers, so this may be old. Brokers go on serving, but nothing can be created or changed, and nobody takes over from a broker that fails.</p>`}
+            ${controllers.data?.answered === false && html`<p class="note bad">No controller responds, so this page may be out of date. Brokers keep serving clients, but metadata cannot change and no broker can fail over.</p>`}
             <${Troubled} values=${values} node=${now.node_id} />
             <h2>Brokers</h2>
             <${Table} caption="Brokers" columns=${brokers(now.node_id)} rows=${now.brokers} id=${(b) => b.id} />

@@ -12,12 +12,12 @@ const COLUMNS = [
 const Directory = ({ dir }) => html`<section>
   <h2 class="wide">${dir.path} <${Badge} kind=${dir.online ? 'ok' : 'bad'}>${dir.online ? 'online' : 'failed'}<//>
     ${dir.cordoned && html` <${Badge} kind="warn">cordoned<//>`}</h2>
-  ${!dir.online && html`<p class="note bad">${dir.reason}. Its partitions are offline until the disk is mended and penstockd started again.</p>`}
-  ${dir.cordoned && html`<p class="note">It gets no new partitions (<code>cordoned.log.dirs</code>); what is there stays.</p>`}
+  ${!dir.online && html`<p class="note bad">${dir.reason}. Its partitions are offline until you repair the disk and restart the broker.</p>`}
+  ${dir.cordoned && html`<p class="note">This directory gets no new partitions (<code>cordoned.log.dirs</code>). Existing partitions stay.</p>`}
   <dl class="facts">
     <div><dt>Free</dt><dd>${bytes(dir.free_bytes)} of ${bytes(dir.total_bytes)}</dd></div>
-    <div><dt>Logs</dt><dd>${bytes(dir.used_bytes)}</dd></div>
-    <div><dt>Slowest 1 % of flushes</dt><dd>${seconds(dir.flush_p99_s)}</dd></div>
+    <div><dt>Log size</dt><dd>${bytes(dir.used_bytes)}</dd></div>
+    <div><dt>p99 flush latency</dt><dd>${seconds(dir.flush_p99_s)}</dd></div>
   </dl>
   ${dir.topics.length > 0 && html`<${Table} caption=${`Largest topics in ${dir.path}`} columns=${COLUMNS} rows=${dir.topics} id=${(t) => t.name} />`}
 </section>`;

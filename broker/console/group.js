@@ -11,10 +11,10 @@ const COLUMNS = [
   { title: 'Topic', wide: true, cell: (p) => html`<a href=${link(['topics', p.topic])}>${p.topic}</a>` },
   { title: 'Partition', number: true, cell: (p) => p.partition },
   { title: 'Committed', number: true, less: 2, cell: (p) => (p.committed == null ? html`<span class="dim">no commit</span>` : count(p.committed)) },
-  { title: 'End', number: true, less: 2, cell: (p) => count(p.end) },
+  { title: 'End offset', number: true, less: 2, cell: (p) => count(p.end) },
   { title: 'Lag', number: true, cell: (p) => count(p.lag) },
-  { title: 'Lag in time', number: true, less: 1, cell: (p) => late(p.lag_s) },
-  { title: 'Member', less: 1, wide: true, cell: (p) => p.member ?? html`<span class="dim">nobody</span>` },
+  { title: 'Time lag', number: true, less: 1, cell: (p) => late(p.lag_s) },
+  { title: 'Member', less: 1, wide: true, cell: (p) => p.member ?? html`<span class="dim">unassigned</span>` },
   { title: 'Host', less: 1, cell: (p) => p.host },
 ];
 
@@ -34,14 +34,14 @@ function LagChart({ group }) {
     : null;
 }
 
-function Forget({ group, topics, onDone, onClose }) {
+function DeleteOffsets({ group, topics, onDone, onClose }) {
   const [topic, setTopic] = useState(topics[0]);
   const act = async () => {
     await send('DELETE', groupPath(group, '/offsets'), { topic });
     onDone();
   };
-  return html`<${Confirm} title="Forget a topic" button="Forget" act=${act} onClose=${onClose}>
-    <p>Deletes the group's offsets in a topic. When it reads that topic again, it begins where its settings say.</p>
+  return html`<${Confirm} title="Delete offsets" button="Delete" act=${act} onClose=${onClose}>
+    <p>This deletes the group's committed offsets for one topic. Its consumers then start where auto.offset.reset says.</p>
     <label class="field"><span>Topic</span><select value=${topic} onChange=${(e) => setTopic(e.target.value)}>${topics.map((name) => html`<option>${name}</option>`)}</select></label>
   <//>`;
 }
@@ -60,7 +60,7 @@ export function Group({ names: [group] }) {
   const actions = can_write && about.data && html`
     ${topics.length > 0 && about.data.can_reset && html`
       <a class="button" href=${link(['groups', group, 'reset'])}>Reset offsets…</a>
-      ${about.data.can_delete && html`<button type="button" onClick=${() => setDialog('forget')}>Forget a topic…</button>`}
+      ${about.data.can_delete && html`<button type="button" onClick=${() => setDialog('offsets')}>Delete offsets…</button>`}
     `}
     ${about.data.can_delete && html`<button type="button" class="danger" onClick=${() => setDialog('delete')}>Delete group…</button>`}
   `;
@@ -69,7 +69,7 @@ export function Group({ names: [group] }) {
     <${Loaded} from=${about}>${(g) => html`<dl class="facts">
       <div><dt>State</dt><dd><${GroupState} word=${g.word} /></dd></div>
       <div><dt>Lag</dt><dd>${totalLag(g)}</dd></div>
-      <div><dt>Lag in time</dt><dd>${totalLate(g)}</dd></div>
+      <div><dt>Time lag</dt><dd>${totalLate(g)}</dd></div>
       <div><dt>Protocol</dt><dd>${g.protocol}, ${g.state}</dd></div>
     </dl>
     ${g.uncommitted_records > 0 && html`<p class="note">Assigned partitions without a committed offset hold ${plural(g.uncommitted_records, 'record')}. The broker cannot tell how many of them the group has read.</p>`}
@@ -79,13 +79,13 @@ export function Group({ names: [group] }) {
     <${Loaded} from=${offsets}>${({ partitions }) =>
       partitions.length > 0
         ? html`<${Table} caption="Partitions" columns=${COLUMNS} rows=${partitions.slice(0, ROWS_MAX)} id=${(p) => `${p.topic}/${p.partition}`} />
-            ${partitions.length > ROWS_MAX && html`<p class="dim">The first ${count(ROWS_MAX)} of ${count(partitions.length)}.</p>`}`
-        : html`<${Empty}>The group has committed nothing.<//>`}<//>
+            ${partitions.length > ROWS_MAX && html`<p class="dim">Showing the first ${count(ROWS_MAX)} of ${count(partitions.length)}.</p>`}`
+        : html`<${Empty}>The group has no committed offsets and no assigned partitions.<//>`}<//>
     ${about.data?.members?.length > 0 && html`<h2>Members</h2><${Table} caption="Members" columns=${MEMBERS} rows=${about.data.members.slice(0, ROWS_MAX)} id=${(m) => m.id} />`}
-    ${dialog === 'forget' && html`<${Forget} group=${group} topics=${topics} onClose=${close} onDone=${() => {
+    ${dialog === 'offsets' && html`<${DeleteOffsets} group=${group} topics=${topics} onClose=${close} onDone=${() => {
       close();
       offsets.load();
     }} />`}
-    ${dialog === 'delete' && html`<${Confirm} title="Delete group" button="Delete" word=${group} act=${remove} onClose=${close}><p>Deletes the group with all its offsets, for good.</p><//>`}
+    ${dialog === 'delete' && html`<${Confirm} title="Delete group" button="Delete" word=${group} act=${remove} onClose=${close}><p>This permanently deletes the group and all its offsets.</p><//>`}
   `;
 }

@@ -21,7 +21,7 @@ const COLUMNS = [
   { title: 'State', cell: (g) => html`<${GroupState} word=${g.word} />` },
   { title: 'Members', number: true, less: 2, cell: (g) => count(g.members) },
   { title: 'Lag', name: '-lag', number: true, cell: (g) => html`${totalLag(g)}${g.uncommitted_records > 0 && html` <span class="dim">(${count(g.uncommitted_records)} without a commit)</span>`}` },
-  { title: 'Lag in time', number: true, less: 2, cell: totalLate },
+  { title: 'Time lag', number: true, less: 2, cell: totalLate },
   { title: 'Trend', less: 1, cell: (g) => TRENDS[g.trend] },
 ];
 
@@ -32,12 +32,12 @@ export function Groups({ values }) {
   const to = (changes) => link(['groups'], { ...values, ...changes });
   return html`
     <${Heading}>Groups<//>
-    ${alone === false && html`<p class="dim">Those that this broker coordinates. All of the cluster: <code>penstock groups list</code></p>`}
-    <div class="tools"><${Find} label="Find a group" value=${find} /></div>
+    ${alone === false && html`<p class="dim">This page lists the groups that this broker coordinates. To list all groups, run <code>penstock groups list</code></p>`}
+    <div class="tools"><${Find} label="Search groups" value=${find} /></div>
     <${Loaded} from=${polled}>${({ groups, total, next }) =>
       groups.length > 0
         ? html`<${Table} caption="Groups" columns=${COLUMNS} rows=${groups} id=${(g) => g.group} sort=${sort} onSort=${(name) => refine({ sort: name })} />
             <${Pages} what=${plural(total, 'group')} next=${next} after=${after} to=${to} />`
-        : html`<${Empty} command=${!find && !after && 'penstock consume orders -G billing'}>${find || after ? 'No group matches.' : 'No group has committed yet.'}<//>`}<//>
+        : html`<${Empty} command=${!find && !after && 'penstock consume orders -G billing'}>${find || after ? 'No group matches.' : 'There are no consumer groups to show.'}<//>`}<//>
   `;
 }

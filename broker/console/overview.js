@@ -1,4 +1,4 @@
-// "Is it well?"
+// Health, traffic and charts.
 import { html, useContext, useState } from './preact.js';
 import { Daemon, seesCluster, usePolled } from './api.js';
 import { Badge, Chart, Copy, Heading, Loaded, link } from './parts.js';
@@ -7,7 +7,7 @@ import { byteRate, bytes, count, percent, plural, rate, roughSpan, seconds, span
 const WORDS = { ok: 'OK', warn: 'Warning', bad: 'Problem' };
 const WORST = ['bad', 'warn', 'ok'];
 
-export const Nowhere = () => html`<${Heading}>Nothing here<//><p>The console has no such page. <a href="#/">Overview</a></p>`;
+export const Nowhere = () => html`<${Heading}>Page not found<//><p>The console has no such page. <a href="#/">Overview</a></p>`;
 
 const Number = ({ name, to, hint, children }) => html`<div>
   <dt>${to ? html`<a href=${to}>${name}</a>` : name}</dt>
@@ -16,7 +16,7 @@ const Number = ({ name, to, hint, children }) => html`<div>
 
 function FirstSteps({ commands }) {
   return html`<section class="empty">
-    <h2>First steps</h2>
+    <h2>Getting started</h2>
     ${commands.map((command) => html`<div class="command"><pre><code>${command}</code></pre><${Copy} text=${command} /></div>`)}
   </section>`;
 }
@@ -27,21 +27,21 @@ function Charts() {
   const [minutes, setMinutes] = useState(60);
   const polled = usePolled(`series?names=written_bytes,read_bytes,produce_p99,flush_p99,errors,broker_errors,busy&minutes=${minutes}`);
   return html`<div class="tools">
-    <select aria-label="Charts show" value=${minutes} onChange=${(e) => setMinutes(+e.target.value)}><option value="60">The last hour</option><option value="10">The last 10 minutes</option></select>
+    <select aria-label="Time range" value=${minutes} onChange=${(e) => setMinutes(+e.target.value)}><option value="60">Last hour</option><option value="10">Last 10 minutes</option></select>
   </div>
   <${Loaded} from=${polled}>${({ from_ms, step_s, series }) => {
     const lines = (names) => names.map(([name, key]) => ({ name, values: series[key] })).filter((line) => known(line.values));
-    const traffic = lines([['written', 'written_bytes'], ['read', 'read_bytes']]);
+    const traffic = lines([['in', 'written_bytes'], ['out', 'read_bytes']]);
     const times = lines([['produce', 'produce_p99'], ['flush', 'flush_p99']]);
-    const errors = lines([['all', 'errors'], ["the broker's", 'broker_errors']]);
+    const errors = lines([['all', 'errors'], ['broker errors', 'broker_errors']]);
     const busy = lines([['event loops', 'busy']]);
     const common = { from: from_ms, step: step_s * 1000 };
-    if (!traffic.length && !times.length) return html`<p class="dim">There are no numbers for charts yet.</p>`;
+    if (!traffic.length && !times.length) return html`<p class="dim">There is no data for charts yet.</p>`;
     return html`<div class="charts">
-      ${traffic.length > 0 && html`<${Chart} title="Bytes" ...${common} lines=${traffic} say=${byteRate} />`}
-      ${times.length > 0 && html`<${Chart} title="Slowest 1 % take" ...${common} lines=${times} say=${seconds} />`}
+      ${traffic.length > 0 && html`<${Chart} title="Throughput" ...${common} lines=${traffic} say=${byteRate} />`}
+      ${times.length > 0 && html`<${Chart} title="p99 latency" ...${common} lines=${times} say=${seconds} />`}
       ${errors.length > 0 && html`<${Chart} title="Errors" ...${common} lines=${errors} say=${rate} />`}
-      ${busy.length > 0 && html`<${Chart} title="Processor time in use" ...${common} lines=${busy} say=${percent} />`}
+      ${busy.length > 0 && html`<${Chart} title="CPU usage" ...${common} lines=${busy} say=${percent} />`}
     </div>`;
   }}<//>`;
 }
@@ -60,14 +60,14 @@ export function Overview() {
       ${now.first_steps?.length > 0 && now.can_create_topics !== false && html`<${FirstSteps} commands=${now.first_steps} />`}
       <dl class="numbers">
         ${seesCluster(now) && html`
-          <${Number} name="Written" hint=${rate(now.records_per_s, ' records')}>${byteRate(now.written_bytes_per_s)}<//>
-          <${Number} name="Read">${byteRate(now.read_bytes_per_s)}<//>
-          <${Number} name="Errors" to="#/errors" hint=${now.broker_errors_per_s > 0 && `${rate(now.broker_errors_per_s)} the broker's`}>${rate(now.errors_per_s)}<//>
+          <${Number} name="Bytes in" hint=${rate(now.records_per_s, ' records')}>${byteRate(now.written_bytes_per_s)}<//>
+          <${Number} name="Bytes out">${byteRate(now.read_bytes_per_s)}<//>
+          <${Number} name="Errors" to="#/errors" hint=${now.broker_errors_per_s > 0 && `${rate(now.broker_errors_per_s)} broker errors`}>${rate(now.errors_per_s)}<//>
           <${Number} name="Disk free" to="#/disk" hint=${now.disk?.full_in_days != null && `full in about ${roughSpan(now.disk.full_in_days * 86400e3)}`}>${bytes(now.disk?.free_bytes)}<//>`}
         <${Number} name="Topics" to="#/topics" hint=${now.offline_partitions > 0 ? `${plural(now.offline_partitions, 'partition')} offline` : plural(now.partitions, 'partition')}>${count(now.topics)}<//>
         <${Number} name="Groups" to=${link(['groups'], { sort: '-lag' })} hint=${now.groups_behind > 0 && `${now.groups_behind} behind`}>${count(now.groups)}<//>
         ${seesCluster(now) && html`<${Number} name="Connections" to="#/connections">${count(now.connections)}<//>`}
-        <${Number} name="Stored">${bytes(now.bytes)}<//>
+        <${Number} name="Log size">${bytes(now.bytes)}<//>
       </dl>
       ${seesCluster(now) && html`<${Charts} />`}
       <p class="dim">Penstock ${now.version}, broker ${now.node_id} of cluster ${now.cluster_id}. Uptime ${span(now.now_ms - now.started_ms)}. Times are in ${zoneName}.</p>

@@ -29,13 +29,13 @@ export function Heading({ path = [], children, title, actions }) {
     document.title = `${title ?? children} – Penstock`;
   }, [title, children]);
   return html`<div class="heading">
-    ${path.length > 0 && html`<nav class="crumbs" aria-label="Above">${path.map(([text, to]) => html`<a href=${to}>${text}</a><span aria-hidden="true">/</span>`)}</nav>`}
+    ${path.length > 0 && html`<nav class="crumbs" aria-label="Breadcrumb">${path.map(([text, to]) => html`<a href=${to}>${text}</a><span aria-hidden="true">/</span>`)}</nav>`}
     <h1 tabindex="-1">${children}</h1>
     ${actions && html`<div class="actions">${actions}</div>`}
   </div>`;
 }
 
-export const Tabs = ({ tabs, current }) => html`<nav class="tabs" aria-label="Parts of this page">
+export const Tabs = ({ tabs, current }) => html`<nav class="tabs" aria-label="Tabs">
   ${tabs.map(([name, to]) => html`<a href=${to} aria-current=${name === current ? 'page' : undefined}>${name}</a>`)}
 </nav>`;
 
@@ -54,7 +54,7 @@ export function Loaded({ from, children }) {
   if (!from.data && !from.problem) return html`<p class="dim loading" role="status">Loading…</p>`;
   return html`
     <${Refused} problem=${from.problem} again=${from.load} />
-    ${from.data && from.problem && html`<p class="dim">The numbers below are from ${time(from.at)}, ${ago(from.at)}.</p>`}
+    ${from.data && from.problem && html`<p class="dim">The data below is from ${time(from.at)}, ${ago(from.at)}.</p>`}
     ${from.data && html`<div class=${from.problem ? 'old' : ''}>${children(from.data)}</div>`}
   `;
 }
@@ -91,8 +91,8 @@ export function Table({ caption, columns, rows, id, sort, onSort }) {
 /** "1,234 topics", and the way to the next ones. */
 export const Pages = ({ what, next, after, to }) => html`<div class="pages">
   <span role="status">${what}</span>
-  ${after && html`<a href=${to({ after: null })}>First</a>`}
-  ${next && html`<a href=${to({ after: next })} rel="next">Next</a>`}
+  ${after && html`<a href=${to({ after: null })}>First page</a>`}
+  ${next && html`<a href=${to({ after: next })} rel="next">Next page</a>`}
 </div>`;
 
 /** Looks for names while one types: `find` of the address. */
@@ -252,10 +252,10 @@ export function Chart({ title, from, step, lines, say }) {
   return html`<figure class="chart">
     <figcaption>
       <b>${title}</b>
-      ${lines.map((line, i) => html` <span class=${`key key${i + 1}`}>${line.name} ${say(last(line.values))}, at most ${say(most(line.values))}</span>`)}
+      ${lines.map((line, i) => html` <span class=${`key key${i + 1}`}>${line.name} ${say(last(line.values))}, max ${say(most(line.values))}</span>`)}
     </figcaption>
     <div ref=${element} aria-hidden="true"></div>
-    <details><summary>As a table</summary>
+    <details><summary>Show as table</summary>
       <${Table} caption=${title} id=${(t) => t} rows=${times.map((_, i) => i).filter((i) => i % every === 0).reverse()}
         columns=${[{ title: 'Time', cell: (i) => time(times[i] * 1000).slice(11, 19) }, ...lines.map((line) => ({ title: line.name, number: true, cell: (i) => say(line.values[i]) }))]} />
     </details>
@@ -286,7 +286,7 @@ export function Preview({ part }) {
   if (part.bytes === 0) return html`<${Badge}>empty<//>`;
   const framed = readFramed(part);
   const text = framed?.text ?? part.text;
-  const schema = framed && html`<${Badge}>${framed.text == null && 'perhaps '}schema ${framed.schema}<//> `;
+  const schema = framed && html`<${Badge}>${framed.text == null && 'possibly '}schema ${framed.schema}<//> `;
   if (text != null) return html`${schema}<span class="value">${text.slice(0, 400)}${(part.cut || text.length > 400) && '…'}</span>`;
   const bytes = atob(part.base64.slice(0, 64));
   return html`${schema}<${Badge}>binary<//> <span class="value">${hexWords(bytes)}${part.bytes > bytes.length && ' …'}</span>`;

@@ -96,8 +96,8 @@ function Form({ topic, initial }) {
     <${Content} name="Key" rows="1" part=${record.key} onChange=${(key) => set({ key })} />
     <${Content} name="Value" rows="10" part=${record.value} onChange=${(value) => set({ value })} />
     <${Headers} headers=${record.headers} onChange=${(headers) => set({ headers })} />
-    <${Field} label="Partition" hint="Empty: chosen by the key"><input type="number" min="0" value=${record.partition} onInput=${(e) => set({ partition: e.target.value })} /><//>
-    ${doubt && html`<p class="note" role="alert">The value begins like JSON, but is not valid JSON. Send it as it is?</p>`}
+    <${Field} label="Partition" hint="Leave empty to choose by key"><input type="number" min="0" value=${record.partition} onInput=${(e) => set({ partition: e.target.value })} /><//>
+    ${doubt && html`<p class="note" role="alert">The value looks like JSON but is not valid JSON. Send it anyway?</p>`}
     <${Refused} problem=${produce.problem} />
     <div class="buttons">
       <button class="main" disabled=${produce.busy}>${doubt ? 'Send anyway' : 'Send'}</button>
@@ -124,6 +124,6 @@ export function Produce({ names: [topic], values: { copy } }) {
   return html`
     <${TopicHead} topic=${topic} tab="Produce" />
     <${Refused} problem=${load.problem} />
-    ${can_write === false ? html`<${Empty}>Nothing can be changed from here (penstock.http.write).<//>` : initial && html`<${Form} topic=${topic} initial=${initial} />`}
+    ${can_write === false ? html`<${Empty}>This console is read-only (penstock.http.write).<//>` : initial && html`<${Form} topic=${topic} initial=${initial} />`}
   `;
 }

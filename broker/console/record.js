@@ -33,7 +33,7 @@ function Part({ title, part, path }) {
       <${Copy} text=${name === 'Bytes' ? text : (part.text ?? text)} />
       <a class="button" href=${`api/v1/${path}${query(ANY)}`} download>Download</a>
     </div>
-    ${part.cut && html`<p class="note">This is the beginning. The whole ${title.toLowerCase()} has ${bytes(part.bytes)}: download it.</p>`}
+    ${part.cut && html`<p class="note">The ${title.toLowerCase()} is truncated. Download it to get all ${bytes(part.bytes)}.</p>`}
     <pre class=${`payload ${name === 'Bytes' ? 'bytes' : ''}`} tabindex="0" role="region" aria-label=${`${title} as ${name}`}>${text}</pre>
   </section>`;
 }
@@ -50,7 +50,7 @@ export function OneRecord({ names: [topic, partition, offset] }) {
   const step = useAction(async (from) => {
     let found = null;
     await readLines(`${api`topics/${topic}/records`}${query({ from, limit: 1, max_bytes: 0, ...ANY })}`, undefined, ({ record }) => (found ??= record));
-    if (!found) throw new Error('There is no other record on this side.');
+    if (!found) throw new Error('There are no more records in this direction.');
     go(link(['topics', topic, 'records', partition, String(found.offset)]));
   });
   const actions = html`
@@ -63,11 +63,11 @@ export function OneRecord({ names: [topic, partition, offset] }) {
     <${Refused} problem=${step.problem} />
     <${Loaded} from=${polled}>${(r) => html`
       <dl class="facts">
-        <${Fact} name=${r.time_type === 'append' ? 'Written' : 'Created'}>${time(r.time_ms)} ${r.time_ms != null && zone(r.time_ms)} <span class="dim">${ago(r.time_ms)}</span><//>
+        <${Fact} name=${r.time_type === 'append' ? 'Log append time' : 'Create time'}>${time(r.time_ms)} ${r.time_ms != null && zone(r.time_ms)} <span class="dim">${ago(r.time_ms)}</span><//>
         <${Fact} name="Size">${bytes(r.bytes)}<//>
         <${Fact} name="Compression">${r.codec}<//>
-        ${framed && html`<${Fact} name="Schema">${framed.schema}${framed.text == null && ' (perhaps)'}<//>`}
-        ${r.producer_id != null && r.producer_id >= 0 && html`<${Fact} name="Producer">${r.producer_id}${r.transactional && html` <${Badge}>transactional<//>`}<${TransactionState} of=${r} /><//>`}
+        ${framed && html`<${Fact} name="Schema ID">${framed.schema}${framed.text == null && ' (possibly)'}<//>`}
+        ${r.producer_id != null && r.producer_id >= 0 && html`<${Fact} name="Producer ID">${r.producer_id}${r.transactional && html` <${Badge}>transactional<//>`}<${TransactionState} of=${r} /><//>`}
       </dl>
       <${Part} title="Key" part=${r.key} path=${`${path}/key`} />
       <${Part} title="Value" part=${r.value} path=${`${path}/value`} />
@@ -77,7 +77,7 @@ export function OneRecord({ names: [topic, partition, offset] }) {
           { title: 'Name', cell: (h) => h.name },
           { title: 'Value', wide: true, cell: (h) => html`<${Preview} part=${h.value} />` },
           { title: 'Size', number: true, less: 2, cell: (h) => h.value && bytes(h.value.bytes) },
-          { title: 'Whole', cell: (h) => h.value && html`<a href=${`api/v1/${path}/headers/${h.i}${query(ANY)}`} download aria-label=${`Download ${h.name}`}>Download</a>` },
+          { title: 'Download', cell: (h) => h.value && html`<a href=${`api/v1/${path}/headers/${h.i}${query(ANY)}`} download aria-label=${`Download ${h.name}`}>Download</a>` },
         ]} />`}
     `}<//>
   `;

@@ -70,9 +70,9 @@ function useSearch(topic, initial) {
 }
 
 const ENDS = {
-  hits: 'the search pauses at this many',
-  bytes: 'the search pauses after this much reading',
-  time: 'the search pauses after a minute',
+  hits: 'paused at the result limit',
+  bytes: 'paused at the read limit',
+  time: 'paused after a minute',
   limit: 'there may be more',
   stopped: 'stopped before the end',
   deleted: 'the topic was deleted',
@@ -129,19 +129,19 @@ function Search({ topic, values, runs, stop, again }) {
   const text = (name, label, hint) => html`<${Field} label=${label}><input value=${form[name] ?? ''} placeholder=${hint} autocomplete="off" spellcheck="false" data-find=${name === 'value' ? '' : undefined} onInput=${set(name)} /><//>`;
   return html`<form class="search" onSubmit=${submit}>
     <div class="tools">
-      <${Field} label="Start">
+      <${Field} label="Start from">
         <select value=${form.start} onChange=${set('start')}>
           <option value="newest">Newest first</option>
-          <option value="oldest">From the oldest</option>
-          <option value="time">From a time</option>
-          <option value="offset">From an offset</option>
-          ${!['newest', 'oldest', 'time', 'offset'].includes(form.start) && html`<option value=${form.start}>Where it paused</option>`}
+          <option value="oldest">Oldest first</option>
+          <option value="time">Timestamp</option>
+          <option value="offset">Offset</option>
+          ${!['newest', 'oldest', 'time', 'offset'].includes(form.start) && html`<option value=${form.start}>Where the search paused</option>`}
         </select>
       <//>
       ${form.start === 'time' && html`<${Field} label=${`Time (${zoneName})`}><input type="datetime-local" step="1" required value=${form.at} onInput=${set('at')} /><//>`}
       ${form.start === 'offset' && html`<${Field} label="Offset"><input inputmode="numeric" pattern="[0-9]+" required value=${form.offset} onInput=${set('offset')} /><//>`}
-      ${text('value', 'Value has')}
-      ${text('key', 'Key has')}
+      ${text('value', 'Value contains')}
+      ${text('key', 'Key contains')}
       <button class="main">Search</button>
       ${runs && html`<button type="button" onClick=${stop}>Stop</button>`}
       ${!runs && !values.follow && html`<a class="button" href=${link(['topics', topic], { ...values, from: null, follow: 1 })}>Follow</a>`}
@@ -151,10 +151,10 @@ function Search({ topic, values, runs, stop, again }) {
       <div class="tools">
         ${text('partition', 'Partitions', '0,1')}
         ${text('header', 'Header', 'name or name:value')}
-        ${text('path', 'JSON value at', '$.items[*].sku')}
-        ${text('equals', 'is')}
-        <${Field} label="Texts are">
-          <select value=${form.match ?? 'text'} onChange=${set('match')}><option value="text">plain</option><option value="regex">regular expressions</option></select>
+        ${text('path', 'JSON path', '$.items[*].sku')}
+        ${text('equals', 'Equals')}
+        <${Field} label="Match as">
+          <select value=${form.match ?? 'text'} onChange=${set('match')}><option value="text">Plain text</option><option value="regex">Regular expression</option></select>
         <//>
         <${Field} label="Transactions">
           <select value=${form.isolation ?? ''} onChange=${set('isolation')}><option value="">Committed only</option><option value="read_uncommitted">Also open and aborted</option></select>
@@ -199,18 +199,18 @@ export function Records({ names: [topic], values }) {
   const leave = () => (left = runs ? null : { hash: location.hash, state: { ...NOTHING, rows, found, unsearched, end }, top: scrollY });
   const isComplete = end?.reason === 'end' && !end.resume && !end.partitions_left_out && !end.held_back && !unsearched;
   const filtered = FILTERS.some((name) => values[name]);
-  if (hidden) return html`<${TopicHead} topic=${topic} tab="Records" /><${Empty}>Records are not shown here (penstock.http.records).<//>`;
+  if (hidden) return html`<${TopicHead} topic=${topic} tab="Records" /><${Empty}>This console does not show records (penstock.http.records).<//>`;
   return html`
     <${TopicHead} topic=${topic} tab="Records" />
     <${Search} topic=${topic} values=${values} runs=${runs} stop=${search.stop} again=${start} />
     <${Refused} problem=${problem} again=${start} />
     <p class="outcome dim" role="status">${outcome({ ...search, progress }, asked.follow)}</p>
-    ${end?.partitions_left_out > 0 && html`<p class="note">Not searched, or not to the end: ${plural(end.partitions_left_out, 'partition')}, offline, damaged or on other brokers.</p>`}
+    ${end?.partitions_left_out > 0 && html`<p class="note">The search skipped all or part of ${plural(end.partitions_left_out, 'partition')}: offline, damaged or on other brokers.</p>`}
     ${unsearched > 0 && html`<p class="note">The filter could not be applied to ${plural(unsearched, 'record')}: not JSON, too large, or too costly for the pattern.</p>`}
     ${end?.held_back > 0 && html`<p class="note">An open transaction holds back up to ${plural(end.held_back, 'record')}. <a href=${link(['topics', topic], { ...values, isolation: 'read_uncommitted' })}>Show uncommitted records</a></p>`}
     ${rows.length > 0 && html`<${Table} caption="Records" columns=${columns(topic, leave)} rows=${rows} id=${place} />`}
     ${!runs && !problem && !rows.length && isComplete && html`<${Nothing} topic=${topic} filtered=${filtered} />`}
-    ${!runs && end?.resume && html`<div class="pages"><button type="button" onClick=${() => search.run({ ...asked, from: end.resume }, true)}>Go on</button>
-      ${search.found > rows.length && html`<span>The page keeps the last ${count(ROWS_MAX)}.</span>`}</div>`}
+    ${!runs && end?.resume && html`<div class="pages"><button type="button" onClick=${() => search.run({ ...asked, from: end.resume }, true)}>Load more</button>
+      ${search.found > rows.length && html`<span>Showing the last ${count(ROWS_MAX)} records loaded.</span>`}</div>`}
   `;
 }

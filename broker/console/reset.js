@@ -1,4 +1,4 @@
-// Resets a group's offsets: first the plan, then the deed.
+// Resets a group's offsets: a preview first, then the change.
 import { html, useState } from './preact.js';
 import { groupPath, send, usePolled } from './api.js';
 import { Field, Heading, Loaded, Refused, Table, link, useAction } from './parts.js';
@@ -7,18 +7,18 @@ import { count, plural, zoneName } from './text.js';
 const ROWS_MAX = 500;
 
 const WAYS = {
-  earliest: 'The beginning: read everything again',
-  latest: 'The end: skip what is there',
-  time: 'A time',
-  offset: 'An offset',
-  shift: 'Forwards or back by a number of records',
+  earliest: 'Earliest offset',
+  latest: 'Latest offset',
+  time: 'Timestamp',
+  offset: 'Specific offset',
+  shift: 'Shift by a number of records',
 };
 
 const COLUMNS = [
   { title: 'Topic', wide: true, cell: (p) => p.topic },
   { title: 'Partition', number: true, cell: (p) => p.partition },
-  { title: 'Old', number: true, cell: (p) => count(p.old) },
-  { title: 'New', number: true, cell: (p) => count(p.new) },
+  { title: 'Current offset', number: true, cell: (p) => count(p.old) },
+  { title: 'New offset', number: true, cell: (p) => count(p.new) },
   { title: 'Difference', number: true, less: 2, cell: (p) => (p.old == null || p.new == null ? '–' : p.new > p.old ? `+${count(p.new - p.old)}` : count(p.new - p.old)) },
 ];
 
@@ -69,16 +69,16 @@ export function Reset({ names: [group] }) {
     <${Heading} path=${[['Groups', '#/groups'], [group, link(['groups', group])]]} title=${`Reset ${group}`}>Reset offsets<//>
     <${Loaded} from=${offsets}>${({ partitions }) => html`<form class="column" onSubmit=${submit}>
       <div class="tools">
-        <${Field} label="Go to"><select value=${form.to} onChange=${set('to')}>${Object.entries(WAYS).map(([way, text]) => html`<option value=${way}>${text}</option>`)}</select><//>
+        <${Field} label="Reset to"><select value=${form.to} onChange=${set('to')}>${Object.entries(WAYS).map(([way, text]) => html`<option value=${way}>${text}</option>`)}</select><//>
         ${form.to === 'time' && html`<${Field} label=${`Time (${zoneName})`}><input type="datetime-local" step="1" required value=${form.value} onInput=${set('value')} /><//>`}
         ${form.to === 'offset' && html`<${Field} label="Offset"><input type="number" min="0" required value=${form.value} onInput=${set('value')} /><//>`}
         ${form.to === 'shift' && html`<${Field} label="Records" hint="+1 skips one, -1 repeats one"><input type="number" required value=${form.value} onInput=${set('value')} /><//>`}
       </div>
       <div class="tools">
         <${Field} label="Topic"><select value=${form.topic} onChange=${set('topic')}><option value="">All</option>${[...new Set(partitions.map((p) => p.topic))].map((name) => html`<option>${name}</option>`)}</select><//>
-        ${form.topic && html`<${Field} label="Partitions" hint="Empty: all"><input pattern="[0-9, ]*" placeholder="0,1" value=${form.partitions} onInput=${set('partitions')} /><//>`}
+        ${form.topic && html`<${Field} label="Partitions" hint="Leave empty for all"><input pattern="[0-9, ]*" placeholder="0,1" value=${form.partitions} onInput=${set('partitions')} /><//>`}
       </div>
-      <div class="buttons"><button class=${plan ? '' : 'main'} disabled=${make.busy}>Show the plan</button></div>
+      <div class="buttons"><button class=${plan ? '' : 'main'} disabled=${make.busy}>Preview</button></div>
     </form>`}<//>
     <${Refused} problem=${make.problem || execute.problem} />
     <div role="status">
@@ -86,8 +86,8 @@ export function Reset({ names: [group] }) {
       ${done && html`<p class="note">Done: ${plural(done.partitions.length, 'partition')} reset. <a href=${link(['groups', group])}>Back to the group</a></p>`}
     </div>
     ${plan && html`
-      <${Table} caption="Plan" columns=${COLUMNS} rows=${plan.partitions.slice(0, ROWS_MAX)} id=${(p) => `${p.topic}/${p.partition}`} />
-      ${plan.partitions.length > ROWS_MAX && html`<p class="dim">The first ${count(ROWS_MAX)} of ${count(plan.partitions.length)}.</p>`}
+      <${Table} caption="New offsets" columns=${COLUMNS} rows=${plan.partitions.slice(0, ROWS_MAX)} id=${(p) => `${p.topic}/${p.partition}`} />
+      ${plan.partitions.length > ROWS_MAX && html`<p class="dim">Showing the first ${count(ROWS_MAX)} of ${count(plan.partitions.length)}.</p>`}
       <div class="pages"><button type="button" class="danger" disabled=${!changed || execute.busy} onClick=${() => execute.run()}>Reset ${plural(changed, 'partition')}</button></div>
     `}
   `;

@@ -44,9 +44,9 @@ function Change({ path, setting, onDone, onClose }) {
       <${Refused} problem=${change.problem} />
       ${warned && html`<div class="note" role="alert">${warned.warnings.map((text) => html`<p>${text}</p>`)}</div>`}
       <div class="buttons">
-        ${source !== 'default' && !warned && html`<button type="button" disabled=${change.busy} onClick=${() => change.run({ set: {}, reset: [name] })}>Back to default</button>`}
+        ${source !== 'default' && !warned && html`<button type="button" disabled=${change.busy} onClick=${() => change.run({ set: {}, reset: [name] })}>Reset to default</button>`}
         <button type="button" onClick=${onClose}>Cancel</button>
-        <button class=${warned ? 'danger' : 'main'} disabled=${change.busy}>${warned ? 'Change anyway' : 'Change'}</button>
+        <button class=${warned ? 'danger' : 'main'} disabled=${change.busy}>${warned ? 'Save anyway' : 'Save'}</button>
       </div>
     </form>
   <//>`;
@@ -61,8 +61,8 @@ const columns = (changes) => [
     cell: (s) => (changes && !s.read_only && s.dynamic !== false ? html`<button type="button" class="link" title=${s.text} onClick=${() => changes(s)}>${s.name}</button>` : html`<span title=${s.text}>${s.name}</span>`),
   },
   { title: 'Value', wide: true, cell: (s) => (s.sensitive ? html`<${Badge}>hidden<//>` : html`${shown(s.value)}${inWords(s.value, s.unit)}`) },
-  { title: 'From', less: 2, cell: (s) => (s.source === 'default' ? html`<span class="dim">default</span>` : SOURCES[s.source] || s.source) },
-  { title: 'Changes', less: 1, cell: (s) => (s.read_only || s.dynamic === false ? html`<span class="dim">at a restart</span>` : 'at once') },
+  { title: 'Source', less: 2, cell: (s) => (s.source === 'default' ? html`<span class="dim">default</span>` : SOURCES[s.source] || s.source) },
+  { title: 'Takes effect', less: 1, cell: (s) => (s.read_only || s.dynamic === false ? html`<span class="dim">after a restart</span>` : 'immediately') },
 ];
 
 export function Settings({ path, values: { find, only }, permitted = true }) {
@@ -72,8 +72,8 @@ export function Settings({ path, values: { find, only }, permitted = true }) {
   const close = () => setChanged(null);
   return html`
     <div class="tools">
-      <${Find} label="Find a setting" value=${find} />
-      <label class="check"><input type="checkbox" checked=${!!only} onChange=${(e) => refine({ only: e.target.checked })} /> Only what differs from the defaults</label>
+      <${Find} label="Search settings" value=${find} />
+      <label class="check"><input type="checkbox" checked=${!!only} onChange=${(e) => refine({ only: e.target.checked })} /> Hide defaults</label>
     </div>
     <${Loaded} from=${polled}>${({ settings }) => {
       const word = (find ?? '').toLowerCase();

@@ -28,7 +28,7 @@ export const percent = (share) => (share == null ? NONE : `${short.format(share 
 /** "7 days", "1 hour 30 minutes", "250 ms". */
 export function span(ms) {
   if (ms == null) return NONE;
-  if (ms < 0) return 'for ever';
+  if (ms < 0) return 'forever';
   const words = [];
   for (const [name, length] of SPANS) {
     const n = Math.floor(ms / length);

@@ -10,11 +10,11 @@ const columns = (alone) => [
   { title: 'Partition', cell: (p) => html`${p.partition}${!p.online && html` <${Badge} kind="bad">offline<//>`}` },
   !alone && { title: 'Leader', number: true, less: 2, cell: (p) => p.leader ?? '–' },
   !alone && { title: 'Replicas', cell: (p) => html`<${Replicas} of=${p} />` },
-  { title: 'Start', number: true, cell: (p) => count(p.start) },
-  { title: 'End', number: true, cell: (p) => count(p.end) },
+  { title: 'Start offset', number: true, cell: (p) => count(p.start) },
+  { title: 'End offset', number: true, cell: (p) => count(p.end) },
   { title: 'Size', number: true, cell: (p) => bytes(p.bytes) },
-  { title: 'Oldest', less: 1, cell: (p) => (p.oldest_ms == null ? '–' : ago(p.oldest_ms)) },
-  { title: 'Newest', less: 2, cell: (p) => (p.newest_ms == null ? '–' : ago(p.newest_ms)) },
+  { title: 'Oldest record', less: 1, cell: (p) => (p.oldest_ms == null ? '–' : ago(p.oldest_ms)) },
+  { title: 'Newest record', less: 2, cell: (p) => (p.newest_ms == null ? '–' : ago(p.newest_ms)) },
   { title: 'Open transaction', less: 1, cell: (p) => (p.open_transaction_ms == null ? '–' : `for ${span(p.open_transaction_ms)}`) },
   { title: 'Directory', less: 1, wide: true, cell: (p) => p.dir ?? '–' },
 ].filter(Boolean);
@@ -31,8 +31,8 @@ function Add({ topic, partitions, onDone, onClose }) {
   };
   return html`<${Dialog} title="Add partitions" onClose=${onClose}>
     <form onSubmit=${submit}>
-      <p class="note">Records with a key may go to another partition than before, so their order is kept only from here on. Partitions cannot be taken away again.</p>
-      <${Field} label="Partitions in all"><input type="number" required min=${partitions + 1} value=${wanted} onInput=${(e) => setWanted(e.target.value)} /><//>
+      <p class="note">A key may map to a different partition afterwards, so old and new records with that key are not ordered. Partitions cannot be removed.</p>
+      <${Field} label="New partition count"><input type="number" required min=${partitions + 1} value=${wanted} onInput=${(e) => setWanted(e.target.value)} /><//>
       <${Refused} problem=${add.problem} />
       <div class="buttons"><button type="button" onClick=${onClose}>Cancel</button><button class="main" disabled=${add.busy}>Add</button></div>
     </form>
@@ -50,7 +50,7 @@ function DeleteRecords({ topic, partitions, onDone, onClose }) {
   return html`<${Confirm} title="Delete records" button="Delete" word=${topic} act=${act} onClose=${onClose}>
     <${Field} label="Partition"><select value=${partition.partition} onChange=${(e) => setPartition(partitions.find((p) => String(p.partition) === e.target.value))}>${partitions.map((p) => html`<option>${p.partition}</option>`)}</select><//>
     <${Field} label="Before offset" hint=${`from ${partition.start} to ${partition.end}`}><input type="number" required min=${partition.start} max=${partition.end} value=${before} onInput=${(e) => setBefore(e.target.value)} /><//>
-    <p>${most > 0 ? `Deletes at most ${plural(most, 'record')}, for good.` : 'Deletes nothing yet.'}</p>
+    <p>${most > 0 ? `This permanently deletes up to ${plural(most, 'record')}.` : 'No records are selected.'}</p>
   <//>`;
 }
 
@@ -72,7 +72,7 @@ function Move({ topic, partitions, dirs, onDone, onClose }) {
     <form onSubmit=${submit}>
       <${Field} label="Partition"><select value=${partition.partition} onChange=${(e) => setPartition(partitions.find((p) => String(p.partition) === e.target.value))}>${partitions.map((p) => html`<option>${p.partition}</option>`)}</select><//>
       <${Field} label="To directory" hint=${to && `${bytes(to.free_bytes)} free`}><select value=${to?.path} onChange=${(e) => setChosen(e.target.value)}>${others.map((dir) => html`<option>${dir.path}</option>`)}</select><//>
-      <p>${fits ? `Copies ${bytes(partition.bytes)} while clients go on.` : 'There is no room for it.'}</p>
+      <p>${fits ? `This copies ${bytes(partition.bytes)}. The partition stays online.` : 'The directory does not have enough free space.'}</p>
       <${Refused} problem=${move.problem} />
       <div class="buttons"><button type="button" onClick=${onClose}>Cancel</button><button class="main" disabled=${move.busy || !fits}>Move</button></div>
     </form>
@@ -122,7 +122,7 @@ export function TopicSettings({ names: [topic], values }) {
     <${TopicHead} topic=${topic} tab="Settings" actions=${may('DELETE') && html`<button type="button" class="danger" onClick=${() => setDeletes(true)}>Delete topic…</button>`} />
     <${Settings} path=${api`topics/${topic}/settings`} values=${values} permitted=${may('ALTER_CONFIGS')} />
     ${deletes && html`<${Confirm} title="Delete topic" button="Delete" word=${topic} act=${remove} onClose=${() => setDeletes(false)}>
-      <p>Deletes the topic${data && ` with ${bytes(data.bytes)} in ${plural(data.partitions, 'partition')}`}, for good.</p>
+      <p>This permanently deletes the topic${data && ` with ${bytes(data.bytes)} in ${plural(data.partitions, 'partition')}`}.</p>
     <//>`}
   `;
 }

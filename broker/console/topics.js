@@ -6,9 +6,9 @@ import { NONE, ago, bytes, count, plural, rate, span } from './text.js';
 
 const retention = (topic) => {
   if (topic.cleanup == null) return NONE; // offline, on other brokers, or not permitted
-  if (topic.cleanup === 'compact') return 'newest of each key';
+  if (topic.cleanup === 'compact') return 'compacted';
   const limits = [topic.retention_ms >= 0 && span(topic.retention_ms), topic.retention_bytes >= 0 && bytes(topic.retention_bytes)].filter(Boolean);
-  return limits.join(', ') || 'for ever';
+  return limits.join(', ') || 'unlimited';
 };
 
 // compaction and transactions leave gaps between offsets
@@ -23,7 +23,7 @@ const COLUMNS = [
   { title: 'Size', name: '-bytes', number: true, cell: (t) => bytes(t.bytes) },
   { title: 'Records', name: '-records', number: true, less: 2, cell: records },
   { title: 'Rate', name: '-rate', number: true, less: 1, cell: (t) => rate(t.records_per_s) },
-  { title: 'Kept', less: 1, cell: retention },
+  { title: 'Retention', less: 1, cell: retention },
   { title: 'Last write', less: 2, cell: (t) => (t.written_ms == null ? NONE : ago(t.written_ms)) },
 ];
 
@@ -43,8 +43,8 @@ function Create({ onClose }) {
   return html`<${Dialog} title="Create a topic" onClose=${onClose}>
     <form onSubmit=${submit}>
       <${Field} label="Name"><input required maxlength="249" autocomplete="off" spellcheck="false" value=${name} onInput=${(e) => setName(e.target.value)} /><//>
-      <${Field} label="Partitions" hint="Empty: as the broker's settings say"><input type="number" min="1" value=${partitions} onInput=${(e) => setPartitions(e.target.value)} /><//>
-      <${Field} label="Keep records for days" hint="Empty: as the broker's settings say"><input type="number" min="0" step="any" value=${days} onInput=${(e) => setDays(e.target.value)} /><//>
+      <${Field} label="Partitions" hint="Leave empty for the broker's default"><input type="number" min="1" value=${partitions} onInput=${(e) => setPartitions(e.target.value)} /><//>
+      <${Field} label="Retention (days)" hint="Leave empty for the broker's default"><input type="number" min="0" step="any" value=${days} onInput=${(e) => setDays(e.target.value)} /><//>
       <${Refused} problem=${create.problem} />
       <div class="buttons"><button type="button" onClick=${onClose}>Cancel</button><button class="main" disabled=${create.busy}>Create</button></div>
     </form>
@@ -63,14 +63,14 @@ export function Topics({ values }) {
     <${Heading} actions=${can_write && can_create_topics && html`<button type="button" class="main" onClick=${() => setCreates(true)}>Create topic</button>`}>Topics<//>
     ${alone === false && html`<p class="outcome dim">Sizes, records and rates count only the replicas on this broker.</p>`}
     <div class="tools">
-      <${Find} label="Find a topic" value=${find} />
-      <label class="check"><input type="checkbox" checked=${!!internal} onChange=${(e) => refine({ internal: e.target.checked })} /> Internal ones</label>
+      <${Find} label="Search topics" value=${find} />
+      <label class="check"><input type="checkbox" checked=${!!internal} onChange=${(e) => refine({ internal: e.target.checked })} /> Show internal topics</label>
     </div>
     <${Loaded} from=${polled}>${({ topics, total, hidden_internal: hidden, next }) =>
       topics.length > 0
         ? html`<${Table} caption="Topics" columns=${COLUMNS} rows=${topics} id=${(t) => t.name} sort=${sort} onSort=${(name) => refine({ sort: name })} />
             <${Pages} what=${`${plural(total, 'topic')}${hidden ? `, ${count(hidden)} internal hidden` : ''}`} next=${next} after=${after} to=${to} />`
-        : html`<${Empty} command=${!isNarrowed(values) && 'penstock topics create orders'}>${isNarrowed(values) ? 'No topic matches' : 'There are no topics yet'}${hidden ? `; ${plural(hidden, 'internal one')} hidden` : ''}.<//>`}<//>
+        : html`<${Empty} command=${!isNarrowed(values) && 'penstock topics create orders'}>${isNarrowed(values) ? 'No topic matches' : 'There are no topics to show'}${hidden ? `; ${plural(hidden, 'internal topic')} hidden` : ''}.<//>`}<//>
     ${creates && html`<${Create} onClose=${() => setCreates(false)} />`}
   `;
 }

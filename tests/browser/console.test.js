@@ -51,7 +51,7 @@ test('look at the newest records of a topic', () =>
 
 test('search records', () =>
   inPage('topics/orders', async (page) => {
-    await page.getByLabel('Value has').fill('needle');
+    await page.getByLabel('Value contains').fill('needle');
     await button(page, 'Search').click();
     await page.getByText('2 records').waitFor();
     await page.getByText('More filters').click();
@@ -99,8 +99,8 @@ test('see which groups are behind, and where', () =>
 test('reset offsets', () =>
   inPage('groups/billing', async (page) => {
     await page.getByRole('link', { name: 'Reset offsets…' }).click();
-    await page.getByLabel('Go to').selectOption('earliest');
-    await button(page, 'Show the plan').click();
+    await page.getByLabel('Reset to').selectOption('earliest');
+    await button(page, 'Preview').click();
     await page.getByText('6 records will be read again').waitFor();
     await page.getByRole('button', { name: /^Reset \d partition/ }).click();
     await page.getByText(/^Done/).waitFor();
@@ -140,7 +140,7 @@ test('a resent record and its copied command keep line endings and binary header
 
 test('loaded rows are still there after a look at one of them', () =>
   inPage('topics/orders?partition=0&limit=3', async (page) => {
-    await button(page, 'Go on').click();
+    await button(page, 'Load more').click();
     await row(page, '2').getByRole('link').click();
     await page.getByText(/UTC\+05:30/).waitFor();
     await page.goBack();
@@ -227,12 +227,12 @@ test('a name that is looked for late undoes nothing that was done meanwhile', ()
     await row(page, 'orders').waitFor();
     await page.clock.install({ time: 0 });
     await page.clock.pauseAt(3600e3);
-    await page.getByLabel('Find a topic').fill('o');
+    await page.getByLabel('Search topics').fill('o');
     await button(page, 'Size').click();
     await page.clock.runFor(1000);
     assert.equal(await page.evaluate(() => location.hash), '#/topics?sort=-bytes&find=o');
     await page.route('**/groups.js', () => {}); // the next screen is slow to come
-    await page.getByLabel('Find a topic').fill('or');
+    await page.getByLabel('Search topics').fill('or');
     await page.getByRole('link', { name: 'Groups' }).click();
     await page.clock.runFor(1000);
     assert.equal(await page.evaluate(() => location.hash), '#/groups');
@@ -251,7 +251,7 @@ test('what is typed in the first frame of a search stays', () =>
     });
     await page.getByRole('link', { name: 'orders' }).click();
     await page.getByText('customer-1').first().waitFor();
-    assert.equal(await page.getByLabel('Value has').inputValue(), 'needle');
+    assert.equal(await page.getByLabel('Value contains').inputValue(), 'needle');
   }));
 
 test('change a setting, and delete a topic', () =>
@@ -259,10 +259,10 @@ test('change a setting, and delete a topic', () =>
     await button(page, 'retention.ms').click();
     const dialog = page.getByRole('dialog');
     await dialog.getByLabel('Value').fill('soon');
-    await button(dialog, 'Change').click();
+    await button(dialog, 'Save').click();
     assert.match(await dialog.getByRole('alert').innerText(), /retention\.ms|number/);
     await dialog.getByLabel('Value').fill('172800000');
-    await button(dialog, 'Change').click();
+    await button(dialog, 'Save').click();
     await dialog.waitFor({ state: 'detached' });
     await page.getByText('2 days').waitFor();
     await button(page, 'Delete topic…').click();
@@ -280,7 +280,7 @@ test('see whether all is well', () =>
     await page.getByText('online').waitFor();
     await page.getByRole('link', { name: 'Connections' }).click();
     await page.getByRole('heading', { name: 'Connections' }).waitFor();
-    await page.getByLabel('Find a client').fill('nobody');
+    await page.getByLabel('Search clients').fill('nobody');
     await page.getByText('No connection matches').waitFor();
   }));
 
@@ -318,7 +318,7 @@ const VIEWS = {
   'topics/orders/produce': 'Add header',
   groups: 'billing',
   'groups/billing': 'Committed',
-  'groups/billing/reset': 'Show the plan',
+  'groups/billing/reset': 'Preview',
   errors: 'Refresh',
   cluster: 'penstock cluster promote --dry-run DIRECTORY',
   connections: 'Address',
@@ -351,14 +351,14 @@ test('the daemon says why something is refused, and old numbers look old', () =>
   inPage('disk', async (page) => {
     await page.getByText('online').waitFor();
     await answer(page, 'dirs', { title: 'Forbidden', status: 403, detail: `alice may not DESCRIBE ${MARKUP}` }, 403);
-    await button(page, 'Paused').click();
+    await button(page, 'Resume updates').click();
     await page.evaluate(() => document.dispatchEvent(new Event('visibilitychange'))); // asks again at once
     await page.getByText(`alice may not DESCRIBE ${MARKUP}`).waitFor();
-    await page.getByText('The numbers below are from').waitFor();
+    await page.getByText('The data below is from').waitFor();
     await page.getByText('online').waitFor();
     await page.unroute('**/api/v1/dirs');
     await button(page, 'Try again').click();
-    await page.getByText('The numbers below are from').waitFor({ state: 'detached' });
+    await page.getByText('The data below is from').waitFor({ state: 'detached' });
   }, { allowed: /403/ }));
 
 test('see what a cluster lacks, and why', () =>
@@ -370,13 +370,13 @@ test('see what a cluster lacks, and why', () =>
     const said = JSON.parse(readFileSync('tests/browser/cluster.json', 'utf8'));
     for (const [path, json] of Object.entries(said)) await answer(page, path.endsWith('partitions') ? `${path}*` : path, json);
     await page.reload();
-    await page.getByRole('link', { name: '5 partitions lack a replica in sync' }).waitFor();
+    await page.getByRole('link', { name: '5 partitions are under-replicated' }).waitFor();
     while (!(await link.evaluate((element) => element === document.activeElement))) await page.keyboard.press('Tab');
     await page.keyboard.press('Enter');
-    await page.getByRole('heading', { name: 'Partitions to watch' }).waitFor();
+    await page.getByRole('heading', { name: 'Partitions that need attention' }).waitFor();
     assert.match(await row(page, 'single 0').innerText(), /no leader broker 3 is down/);
-    assert.match(await row(page, 'strict 0').innerText(), /refuses acks=all broker 3 is down\s+–\s+2\s+2, 1 of 2, 3, 1/);
-    assert.match(await row(page, 'orders 2').innerText(), /lacks a replica broker 3 is down, with 10 records to copy\s+\d+ \w+ ago/);
+    assert.match(await row(page, 'strict 0').innerText(), /under min ISR broker 3 is down\s+–\s+2\s+2, 1 of 2, 3, 1/);
+    assert.match(await row(page, 'orders 2').innerText(), /under-replicated broker 3 is down, 10 records behind\s+\d+ \w+ ago/);
     assert.match(await row(page, '3').innerText(), /down\s+127\.0\.0\.1:\d+\s+rack3\s+0\s+5/);
     await row(page, '3001').getByText('active').waitFor();
     assert.deepEqual(await findBarriers(page), []);
@@ -393,7 +393,7 @@ test('see what a cluster lacks, and why', () =>
     assert.match(await row(page, '0').innerText(), /^0\s+2\s+2, 1 3 down/);
     await answer(page, 'cluster/controllers', { answered: false, controllers: [] });
     await link.click();
-    await page.getByText('No controller answers, so this may be old').waitFor();
+    await page.getByText('No controller responds').waitFor();
   }));
 
 test('who has to log in is asked by the browser, and sees what they may', async () => {
@@ -426,7 +426,7 @@ test('a record of 100 MB shows its beginning', () =>
     const value = { text: `{"a":[${'1,'.repeat(32765)}`, bytes: 100e6, cut: true };
     await answer(page, 'topics/orders/records/0/0', { partition: 0, offset: 0, time_ms: 0, time_type: 'create', codec: 'none', key: null, value, headers: [], bytes: 100e6, previous: null, next: null });
     await page.goto(`${daemon.console}?poll=0#/topics/orders/records/0/0`);
-    await page.getByText('The whole value has 100 MB').waitFor();
+    await page.getByText('Download it to get all 100 MB').waitFor();
     await page.getByRole('link', { name: 'Resend…' }).click();
     await page.getByText('too large to be sent from here').waitFor();
   }));
