@@ -148,7 +148,7 @@ static void put_end(const struct search *search)
     json_put_number(to, "found", search->found);
     json_put_number(to, "partitions_left_out", search->left_out);
     json_put_number(to, "records_not_searched", search->filter.undecided);
-    json_put_number(to, "held_back", search->held_back);
+    json_put_number(to, "held_back_by_transactions", search->held_back);
     buf_append_text(to, "}}\n");
     buf_free(&resume);
 }

@@ -197,7 +197,7 @@ export function Records({ names: [topic], values }) {
   }, [JSON.stringify(asked), hidden]);
   const { rows, found, unsearched, runs, end, problem, progress } = search;
   const leave = () => (left = runs ? null : { hash: location.hash, state: { ...NOTHING, rows, found, unsearched, end }, top: scrollY });
-  const isComplete = end?.reason === 'end' && !end.resume && !end.partitions_left_out && !end.held_back && !unsearched;
+  const isComplete = end?.reason === 'end' && !end.resume && !end.partitions_left_out && !end.held_back_by_transactions && !unsearched;
   const filtered = FILTERS.some((name) => values[name]);
   if (hidden) return html`<${TopicHead} topic=${topic} tab="Records" /><${Empty}>This console does not show records (penstock.http.records).<//>`;
   return html`
@@ -207,7 +207,7 @@ export function Records({ names: [topic], values }) {
     <p class="outcome dim" role="status">${outcome({ ...search, progress }, asked.follow)}</p>
     ${end?.partitions_left_out > 0 && html`<p class="note">The search skipped all or part of ${plural(end.partitions_left_out, 'partition')}: offline, damaged or on other brokers.</p>`}
     ${unsearched > 0 && html`<p class="note">The filter could not be applied to ${plural(unsearched, 'record')}: not JSON, too large, or too costly for the pattern.</p>`}
-    ${end?.held_back > 0 && html`<p class="note">An open transaction holds back up to ${plural(end.held_back, 'record')}. <a href=${link(['topics', topic], { ...values, isolation: 'read_uncommitted' })}>Show uncommitted records</a></p>`}
+    ${end?.held_back_by_transactions > 0 && html`<p class="note">An open transaction holds back up to ${plural(end.held_back_by_transactions, 'record')}. <a href=${link(['topics', topic], { ...values, isolation: 'read_uncommitted' })}>Show uncommitted records</a></p>`}
     ${rows.length > 0 && html`<${Table} caption="Records" columns=${columns(topic, leave)} rows=${rows} id=${place} />`}
     ${!runs && !problem && !rows.length && isComplete && html`<${Nothing} topic=${topic} filtered=${filtered} />`}
     ${!runs && end?.resume && html`<div class="pages"><button type="button" onClick=${() => search.run({ ...asked, from: end.resume }, true)}>Load more</button>

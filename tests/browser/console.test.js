@@ -152,7 +152,7 @@ test('a search that could not see everything does not report that nothing matche
   inPage('topics/orders?path=$.id&equals=0', async (page) => {
     await page.getByText(/could not be applied to \d+ records/).waitFor();
     assert.equal(await page.getByText(/No record matches|^0 records/).count(), 0);
-    await page.route('**/topics/empty/records?*', (route) => route.fulfill({ body: `${JSON.stringify({ end: { reason: 'end', resume: null, held_back: 6 } })}\n` }));
+    await page.route('**/topics/empty/records?*', (route) => route.fulfill({ body: `${JSON.stringify({ end: { reason: 'end', resume: null, held_back_by_transactions: 6 } })}\n` }));
     await page.evaluate(() => (location.hash = '#/topics/empty'));
     await page.getByRole('link', { name: 'Show uncommitted records' }).click();
     await page.waitForURL(/isolation=read_uncommitted/);
@@ -397,7 +397,8 @@ test('see what a cluster lacks, and why', () =>
   }));
 
 test('who has to log in is asked by the browser, and sees what they may', async () => {
-  const guarded = await startDaemon('authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer', 'super.users=User:ANONYMOUS');
+  const guarded = await startDaemon('authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer', 'super.users=User:ANONYMOUS',
+    'listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0', 'sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256');
   try {
     guarded.command(['topics', 'create', 'open', 'closed']);
     guarded.command(['users', 'add', 'alice'], 'her secret\n');
@@ -424,7 +425,7 @@ test('who has to log in is asked by the browser, and sees what they may', async 
 test('a record of 100 MB shows its beginning', () =>
   inPage('topics', async (page) => {
     const value = { text: `{"a":[${'1,'.repeat(32765)}`, bytes: 100e6, cut: true };
-    await answer(page, 'topics/orders/records/0/0', { partition: 0, offset: 0, time_ms: 0, time_type: 'create', codec: 'none', key: null, value, headers: [], bytes: 100e6, previous: null, next: null });
+    await answer(page, 'topics/orders/records/0/0?*', { partition: 0, offset: 0, time_ms: 0, time_type: 'create', codec: 'none', key: null, value, headers: [], bytes: 100e6, previous: null, next: null });
     await page.goto(`${daemon.console}?poll=0#/topics/orders/records/0/0`);
     await page.getByText('Download it to get all 100 MB').waitFor();
     await page.getByRole('link', { name: 'Resend…' }).click();

@@ -59,12 +59,12 @@ def transactions_that_hide_records_are_named():
     producer = Producer(broker.client(), "open")
     assert producer.send("held", [b"first"]) == (0, 0) and client.produce("held", batch([b"plain"])) == (0, 1)
     states = lambda **query: [(record["offset"], record.get("transaction")) for record in search("held", **query)[0]]
-    assert states() == [] and search("held")[1]["held_back"] == 2
+    assert states() == [] and search("held")[1]["held_back_by_transactions"] == 2
     assert "open transaction" in broker.ask("GET", "/topics/held/records/0/1")[1]["detail"]
     assert broker.get("/topics/held/records/0/1/value?isolation=read_uncommitted") == b"plain"
     assert states(isolation="read_uncommitted") == [(0, "pending"), (1, None)]
     assert producer.end(commit=False) == 0
-    wait_for(lambda: search("held")[1]["held_back"] == 0, "the marker")
+    wait_for(lambda: search("held")[1]["held_back_by_transactions"] == 0, "the marker")
     assert states() == [(1, None)] and "aborted" in broker.ask("GET", "/topics/held/records/0/0")[1]["detail"]
     assert wait_for(lambda: producer.send("held", [b"second"]) == (0, 3), "the next transaction")
     assert states(isolation="read_uncommitted", **{"from": "newest"}) == [(3, "pending"), (1, None), (0, "aborted")]
