@@ -142,9 +142,9 @@ def a_backup_in_json_is_put_back_byte_for_byte():
 
 def a_line_that_is_no_record_is_refused():
     name = topic("no-json")
-    for line, why in ((b"text", b"an object"), (b'{"key":"k"}', b"payload"), (b'{"key":"k","vlaue":"v"}', b"member"),
+    for line, why in ((b"text", b"an object"), (b'{"key":"k"}', b"payload"), (b'{"key":"k","vlaue":"v"}', b"unknown field"),
                       (b'{"payload":"v"', b"comma"), (b'{"payload":"v"} x', b"follows"), (b'{"payload":"\\ud800"}', b"surrogate"),
-                      (b'{"payload":1}', b"text"), (b'{"payload":"v","headers":["a"]}', b"headers"),
+                      (b'{"payload":one}', b"JSON value"), (b'{"payload":"v","headers":["a"]}', b"headers"),
                       (b'{"payload":"","payload_base64":"a"}', b"base64"), (b'{"payload":"v","ts":"now"}', b"number"),
                       (b'{"payload":"\\x"}', b"escape"), (b'{"payload":"', b"end"), (b"[", b"an object")):
         text = penstock("produce", "-J", "-t", name, data=b'{"payload":"good"}\n' + line + b"\n", status=1)
