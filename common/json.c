@@ -62,6 +62,17 @@ size_t json_character(struct str text, char to[JSON_CHARACTER_BYTES_MAX], size_t
     }
 }
 
+/* How many bytes at the start are ASCII that needs no escape. */
+static size_t plain_length(struct str text)
+{
+    size_t length = 0;
+
+    while (length < text.length && (unsigned char)text.at[length] >= 0x20 &&
+           (unsigned char)text.at[length] < 0x80 && text.at[length] != '"' && text.at[length] != '\\')
+        length++;
+    return length;
+}
+
 void json_append_text(struct buf *out, struct str text)
 {
     char character[JSON_CHARACTER_BYTES_MAX];
@@ -69,9 +80,13 @@ void json_append_text(struct buf *out, struct str text)
 
     buf_put_u8(out, '"');
     for (size_t at = 0; at < text.length; at += used) {
-        size_t bytes = json_character(str_of_bytes(text.at + at, text.length - at), character, &used);
+        struct str rest = str_of_bytes(text.at + at, text.length - at);
 
-        buf_append(out, character, bytes);
+        used = plain_length(rest);
+        if (used > 0)
+            buf_append(out, rest.at, used);
+        else
+            buf_append(out, character, json_character(rest, character, &used));
     }
     buf_put_u8(out, '"');
 }
