@@ -119,7 +119,7 @@ struct alteration {
 typedef struct incremental_alter_configs_response_alter_configs_resource_response incremental_result;
 
 /* Fills resources[index] from the request.  False: out of memory. */
-static bool read_resource(struct alteration *alteration, size_t index)
+static bool read_altered_resource(struct alteration *alteration, size_t index)
 {
     struct call *call = alteration->call;
     const struct incremental_alter_configs_request *incremental = is_incremental(call) ? call->request : NULL;
@@ -182,7 +182,7 @@ static struct alteration *read_alteration(struct call *call)
     if (alteration->resources == NULL || alteration->results == NULL)
         return NULL;
     for (size_t i = 0; i < alteration->count; i++) {
-        if (!read_resource(alteration, i))
+        if (!read_altered_resource(alteration, i))
             return NULL;
     }
     return alteration;

@@ -1,6 +1,5 @@
 #include "broker/api/call.h"
 
-#include "broker/api/change_log.h"
 #include "broker/api/session.h"
 #include "common/bug.h"
 #include "common/logger.h"
@@ -271,8 +270,8 @@ void call_respond_prepared(struct call *call)
 
 void call_respond(struct call *call, const void *response)
 {
-    if ((call->row->flags & API_FORWARDED) != 0)
-        change_log_response(call, response);
+    if (call->on_response != NULL)
+        call->on_response(call, response);
     call_prepare(call, response);
     call_return(call);
 }

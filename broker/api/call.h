@@ -81,6 +81,7 @@ struct call {
     struct throttle throttle;   /* handlers count here what the caller uses up */
     bool exclusive;             /* no other call of its connection begins before it has ended */
     bool faultless;             /* the handler knows that its answer says no error: nobody looks for one */
+    void (*on_response)(const struct call *call, const void *response); /* by call_respond; may be NULL */
 
     /* private to call.c */
     struct list link; /* of the session */

@@ -1,6 +1,7 @@
 #include "broker/api/dispatch.h"
 
 #include "broker/api/call_access.h"
+#include "broker/api/change_log.h"
 #include "broker/api/forward.h"
 #include "broker/api/handlers.h"
 #include "broker/api/kafka3_configs.h"
@@ -276,6 +277,8 @@ static void serve_call(struct call *call)
     int16_t error;
 
     kafka3_configs_adapt(call);
+    if ((call->row->flags & API_FORWARDED) != 0)
+        call->on_response = change_log_response;
     if (call->env->peers != NULL && (call->row->flags & API_FORWARDED) != 0) {
         forward_call(call);
         return;

@@ -356,6 +356,8 @@ static void a_gap_beyond_32_bits_survives_a_restart(void **state)
 
     (void)state;
     log_fixture_init(&fixture);
+    fixture.config.delete_expired = true;
+    fixture.config.retention_ms = 1000;
     log_fixture_open(&fixture, true, 0);
     add_to(&answer, first, 1);
     add_to(&answer, second, 1);
