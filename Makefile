@@ -41,7 +41,7 @@ ALL_CFLAGS  := -std=c11 -D_GNU_SOURCE -I. -I$(GEN) -fPIC -fvisibility=hidden -pt
                -DPENSTOCK_VERSION='"$(VERSION)"' $(CFLAGS)
 ALL_LDFLAGS := -pthread $(filter -fsanitize%,$(MODE)) $(if $(filter release,$(CONFIG)),-Wl$(comma)-z$(comma)relro$(comma)-z$(comma)now) $(LDFLAGS)
 BASE_LIBS   := -lssl -lcrypto -lz -llz4 -lzstd -lsnappy -lpcre2-8
-EVENT_LIBS  := -levent_core -levent_extra -levent_openssl
+DAEMON_LIBS := -levent_core -levent_extra -levent_openssl -ljansson
 TEST_LIBS   := -lcmocka -ljansson
 # librdkafka's mock cluster, for the one test that uses it; without the package that test skips itself
 MOCK_LIBS   := $(if $(wildcard /usr/include/librdkafka/rdkafka_mock.h),-lrdkafka)
@@ -191,7 +191,7 @@ $(CLIENT_SO): $(BASE_OBJ) $(CLIENT_OBJ)
 
 $(BUILD)/penstockd: $(BUILD)/broker/main.o $(BROKER_LIB) $(BASE_LIB)
 	$(call say,LINK)
-	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(EVENT_LIBS) $(BASE_LIBS)
+	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS)
 
 # the offline commands use the log's own code: they cannot disagree with the daemon
 $(BUILD)/penstock: $(CLI_OBJ) $(BROKER_LIB) $(CLIENT_LIB)
@@ -200,7 +200,7 @@ $(BUILD)/penstock: $(CLI_OBJ) $(BROKER_LIB) $(CLIENT_LIB)
 
 # For containers, which have no libraries.  The linker warns of names looked up by plug-ins of glibc's; files and DNS are built in.
 STATIC := $(if $(filter release,$(CONFIG)),$(addprefix $(BUILD)/static/,penstockd penstock))
-STATIC_LIBS := -Wl,--start-group $(EVENT_LIBS) $(BASE_LIBS) -lstdc++ -Wl,--end-group -lm
+STATIC_LIBS := -Wl,--start-group $(DAEMON_LIBS) $(BASE_LIBS) -lstdc++ -Wl,--end-group -lm
 
 $(BUILD)/static/penstockd: $(BUILD)/broker/main.o $(BROKER_LIB) $(BASE_LIB)
 $(BUILD)/static/penstock: $(CLI_OBJ) $(BROKER_LIB) $(CLIENT_LIB)
@@ -219,7 +219,7 @@ $(BUILD)/tests/integration/test_client_mock: TEST_LIBS += $(MOCK_LIBS)
 TEST_OBJ = $(SUPPORT_OBJ) $(CLIENT_OBJ) $(CLI_TEST_OBJ)
 $(UNIT_BIN): $(BUILD)/%: $(BUILD)/%.o $(SUPPORT_OBJ) $(BROKER_LIB) $(BUILD)/client.objs $(BASE_LIB)
 	$(call say,LINK)
-	$(Q)$(CC) -o $@ $< $(TEST_OBJ) $(BROKER_LIB) $(BASE_LIB) $(ALL_LDFLAGS) $(EVENT_LIBS) $(BASE_LIBS) $(TEST_LIBS)
+	$(Q)$(CC) -o $@ $< $(TEST_OBJ) $(BROKER_LIB) $(BASE_LIB) $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 
 # as the daemon is linked: client/link stands without the rest of the library
 $(filter $(BUILD)/tests/unit/client/link/%,$(UNIT_BIN)): TEST_OBJ :=
@@ -244,12 +244,12 @@ $(BUILD)/tests/faults/broker.o: broker/broker.c $(BUILD)/flags | $(GEN_HEADERS)
 
 $(BUILD)/penstockd-faults: $(BUILD)/broker/main.o $(FAULTS_OBJ) $(BROKER_LIB) $(BASE_LIB)
 	$(call say,LINK)
-	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(EVENT_LIBS) $(BASE_LIBS)
+	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS)
 
 # Archives only: each target takes what it uses.
 $(FUZZ_BIN): $(BUILD)/%: $(BUILD)/%.o $(FUZZ_OBJ) $(CLI_LIB) $(SUPPORT_LIB) $(BROKER_LIB) $(CLIENT_LIB)
 	$(call say,LINK)
-	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(if $(FUZZ_MAIN),,-fsanitize=fuzzer) $(EVENT_LIBS) $(BASE_LIBS) $(TEST_LIBS)
+	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(if $(FUZZ_MAIN),,-fsanitize=fuzzer) $(DAEMON_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 
 .PHONY: unit-bins fuzz-bins
 unit-bins: $(UNIT_BIN) $(FUZZ_BIN) $(BUILD)/penstockd-faults

@@ -6,8 +6,8 @@
 # Does nothing when all are there; else it needs root or sudo.
 set -eu
 
-build='build-essential pkg-config libevent-dev libssl-dev zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libpcre2-dev libxxhash-dev'
-tests='libcmocka-dev libjansson-dev openssl python3'
+build='build-essential pkg-config libevent-dev libjansson-dev libssl-dev zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libpcre2-dev libxxhash-dev'
+tests='libcmocka-dev openssl python3'
 develop='abigail-tools busybox-static clang clang-format cmake cppcheck git kcat libclang-rt-14-dev librdkafka-dev lintian python3-venv rpm
     python3-confluent-kafka python3-kafka
     shellcheck btrfs-progs xfsprogs'

@@ -14,7 +14,7 @@
 #define COORDINATE_BYTES_MAX 66
 #define KEYS_TRIED_MAX       8    /* for a token that names none */
 #define SIGNATURE_BYTES_MAX  2048 /* of 16384 bits */
-#define PARSE_MEMORY_BYTES   (16u << 20)
+#define SET_VALUES_MAX       (32 * JWKS_KEYS_MAX)
 
 struct jwks_key {
     char *id;        /* NULL: none */
@@ -26,6 +26,7 @@ struct jwks_key {
 struct jwks {
     _Atomic unsigned references;
     size_t count;
+    size_t unusable;
     struct jwks_key keys[];
 };
 
@@ -39,10 +40,13 @@ static const struct curve {
     {"P-521", "secp521r1", 66},
 };
 
+/* Stands for Ed25519 and Ed448, which share the algorithm name EdDSA. */
+static const struct curve edwards = {"OKP", NULL, 0};
+
 static const struct algorithm {
     const char *name;
-    const EVP_MD *(*hash)(void);
-    const struct curve *curve; /* NULL: RSA */
+    const EVP_MD *(*hash)(void); /* NULL: part of the signature scheme */
+    const struct curve *curve;   /* NULL: RSA */
     int padding;
 } algorithms[] = {
     {"RS256", EVP_sha256, NULL, RSA_PKCS1_PADDING},
@@ -54,6 +58,7 @@ static const struct algorithm {
     {"ES256", EVP_sha256, &curves[0], 0},
     {"ES384", EVP_sha384, &curves[1], 0},
     {"ES512", EVP_sha512, &curves[2], 0},
+    {"EdDSA", NULL, &edwards, 0},
 };
 
 /* ---- keys ---- */
@@ -72,24 +77,25 @@ static EVP_PKEY *key_of_parameters(const char *kind, OSSL_PARAM_BLD *builder)
     return key;
 }
 
-/* Null: there is none. */
-static struct str bytes_member(const struct jwt_member *members, const char *name)
+/* NULL: the member is missing or not base64. */
+static BIGNUM *number_member(const json_t *jwk, const char *name)
 {
-    struct str text = jwt_find_text(members, name);
+    size_t length = 0;
+    uint8_t *bytes = jwt_decode(jwt_member_string(jwk, name), true, &length);
+    BIGNUM *number = bytes == NULL ? NULL : BN_bin2bn(bytes, (int)length, NULL);
 
-    return !str_is_null(text) && jwt_decode(&text) ? text : str_null();
+    free(bytes);
+    return number;
 }
 
-static EVP_PKEY *read_rsa_key(const struct jwt_member *members)
+static EVP_PKEY *read_rsa_key(const json_t *jwk)
 {
-    struct str n = bytes_member(members, "n");
-    struct str e = bytes_member(members, "e");
     OSSL_PARAM_BLD *builder = OSSL_PARAM_BLD_new();
-    BIGNUM *modulus = BN_bin2bn((const uint8_t *)n.at, (int)n.length, NULL);
-    BIGNUM *exponent = BN_bin2bn((const uint8_t *)e.at, (int)e.length, NULL);
+    BIGNUM *modulus = number_member(jwk, "n");
+    BIGNUM *exponent = number_member(jwk, "e");
     EVP_PKEY *key = NULL;
 
-    if (!str_is_null(n) && !str_is_null(e) && builder != NULL && modulus != NULL && exponent != NULL &&
+    if (builder != NULL && modulus != NULL && exponent != NULL &&
         OSSL_PARAM_BLD_push_BN(builder, OSSL_PKEY_PARAM_RSA_N, modulus) == 1 &&
         OSSL_PARAM_BLD_push_BN(builder, OSSL_PKEY_PARAM_RSA_E, exponent) == 1)
         key = key_of_parameters("RSA", builder);
@@ -112,113 +118,127 @@ static const struct curve *find_curve(struct str name)
     return NULL;
 }
 
-static EVP_PKEY *read_curve_key(const struct jwt_member *members, const struct curve **ret_curve)
+static bool read_coordinate(const json_t *jwk, const char *name, const struct curve *curve, uint8_t *to)
 {
-    const struct curve *curve = find_curve(jwt_find_text(members, "crv"));
-    struct str x = bytes_member(members, "x");
-    struct str y = bytes_member(members, "y");
+    BIGNUM *number = number_member(jwk, name);
+    bool fits = number != NULL && BN_bn2binpad(number, to, (int)curve->coordinate_bytes) > 0;
+
+    BN_free(number);
+    return fits;
+}
+
+static EVP_PKEY *read_curve_key(const json_t *jwk, const struct curve **ret_curve)
+{
+    const struct curve *curve = find_curve(jwt_member_string(jwk, "crv"));
     uint8_t point[1 + 2 * COORDINATE_BYTES_MAX] = {POINT_CONVERSION_UNCOMPRESSED};
     OSSL_PARAM_BLD *builder;
     EVP_PKEY *key = NULL;
 
-    if (curve == NULL || x.length != curve->coordinate_bytes || y.length != curve->coordinate_bytes)
+    if (curve == NULL || !read_coordinate(jwk, "x", curve, point + 1) ||
+        !read_coordinate(jwk, "y", curve, point + 1 + curve->coordinate_bytes))
         return NULL;
-    memcpy(point + 1, x.at, x.length);
-    memcpy(point + 1 + x.length, y.at, y.length);
     builder = OSSL_PARAM_BLD_new();
     if (builder != NULL &&
         OSSL_PARAM_BLD_push_utf8_string(builder, OSSL_PKEY_PARAM_GROUP_NAME, curve->group, 0) == 1 &&
-        OSSL_PARAM_BLD_push_octet_string(builder, OSSL_PKEY_PARAM_PUB_KEY, point, 1 + x.length + y.length) ==
-            1)
+        OSSL_PARAM_BLD_push_octet_string(builder, OSSL_PKEY_PARAM_PUB_KEY, point,
+                                         1 + 2 * curve->coordinate_bytes) == 1)
         key = key_of_parameters("EC", builder);
     OSSL_PARAM_BLD_free(builder);
     *ret_curve = curve;
     return key;
 }
 
-/* Adds the key if tokens may be signed with it.  False: out of memory. */
-static bool add_key(struct jwks *keys, const struct jwt_member *members)
+static EVP_PKEY *read_edwards_key(const json_t *jwk, const struct curve **ret_curve)
 {
-    struct str kind = jwt_find_text(members, "kty");
-    struct str use = jwt_find_text(members, "use");
-    struct str id = jwt_find_text(members, "kid");
-    struct str algorithm = jwt_find_text(members, "alg");
+    struct str curve = jwt_member_string(jwk, "crv");
+    size_t length = 0;
+    uint8_t *x = jwt_decode(jwt_member_string(jwk, "x"), true, &length);
+    EVP_PKEY *key = NULL;
+
+    if (x != NULL && (str_equal_text(curve, "Ed25519") || str_equal_text(curve, "Ed448")))
+        key = EVP_PKEY_new_raw_public_key_ex(NULL, curve.at, NULL, x, length);
+    free(x);
+    *ret_curve = &edwards;
+    return key;
+}
+
+/* "use" and "key_ops" restrict a key only where they are present. */
+static bool is_for_signatures(const json_t *jwk)
+{
+    struct str use = jwt_member_string(jwk, "use");
+    const json_t *operations = jwt_member(jwk, "key_ops");
+    bool verifies = operations == NULL;
+
+    for (size_t i = 0; i < json_array_size(operations); i++)
+        verifies |= str_equal_text(jwt_string(json_array_get(operations, i)), "verify");
+    return verifies && (str_is_null(use) || str_equal_text(use, "sig"));
+}
+
+/* Adds the key if tokens may be signed with it.  False: out of memory. */
+static bool add_key(struct jwks *keys, const json_t *jwk)
+{
+    struct str kind = jwt_member_string(jwk, "kty");
+    struct str id = jwt_member_string(jwk, "kid");
+    struct str algorithm = jwt_member_string(jwk, "alg");
     struct jwks_key *key = &keys->keys[keys->count];
 
-    if (!str_is_null(use) && !str_equal_text(use, "sig"))
+    if (!is_for_signatures(jwk))
         return true;
     *key = (struct jwks_key){.curve = NULL};
     if (str_equal_text(kind, "RSA"))
-        key->key = read_rsa_key(members);
+        key->key = read_rsa_key(jwk);
     else if (str_equal_text(kind, "EC"))
-        key->key = read_curve_key(members, &key->curve);
-    if (key->key == NULL)
+        key->key = read_curve_key(jwk, &key->curve);
+    else if (str_equal_text(kind, "OKP"))
+        key->key = read_edwards_key(jwk, &key->curve);
+    if (key->key == NULL) {
+        keys->unusable++;
         return true;
+    }
     keys->count++;
     key->id = str_dup(id);
     key->algorithm = str_dup(algorithm);
     return (key->id != NULL || str_is_null(id)) && (key->algorithm != NULL || str_is_null(algorithm));
 }
 
-static bool read_keys(struct json_reader *reader, struct arena *arena, struct jwks *keys)
+static enum pst_status read_keys(const json_t *list, struct jwks **ret)
 {
-    const struct jwt_member *members;
+    struct jwks *keys = calloc(1, sizeof *keys + json_array_size(list) * sizeof keys->keys[0]);
 
-    if (!json_enter(reader, '['))
-        return false;
-    while (json_more(reader, ']')) {
-        if (keys->count == JWKS_KEYS_MAX || !jwt_read_members(reader, arena, &members) ||
-            !add_key(keys, members))
-            return false;
+    if (keys == NULL)
+        return PST_NOMEM;
+    keys->references = 1;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (!add_key(keys, json_array_get(list, i))) {
+            jwks_unref(keys);
+            return PST_NOMEM;
+        }
     }
-    return reader->problem == NULL;
-}
-
-static bool read_set(struct json_reader *reader, struct arena *arena, struct jwks *keys)
-{
-    bool has_keys = false;
-    struct str name;
-
-    if (!json_enter(reader, '{'))
-        return false;
-    while (json_more(reader, '}')) {
-        if (!json_name(reader, &name))
-            return false;
-        if (!(str_equal_text(name, "keys") ? read_keys(reader, arena, keys) : jwt_skip(reader)))
-            return false;
-        has_keys |= str_equal_text(name, "keys");
-    }
-    return has_keys && json_end(reader);
+    *ret = keys;
+    return PST_OK;
 }
 
 enum pst_status jwks_parse(struct str text, struct jwks **ret, struct buf *reason)
 {
-    struct jwks *keys = calloc(1, sizeof *keys + JWKS_KEYS_MAX * sizeof keys->keys[0]);
-    struct arena *arena = arena_new(PARSE_MEMORY_BYTES);
-    char *copy = str_dup(text);
-    enum pst_status status = PST_NOMEM;
-    struct json_reader reader;
+    json_error_t error;
+    json_t *set = jwt_read_object(text, SET_VALUES_MAX, 0, &error);
+    const json_t *list = json_object_get(set, "keys");
+    enum pst_status status = PST_INVALID;
 
-    if (keys == NULL || arena == NULL || copy == NULL)
-        goto end;
-    keys->references = 1;
-    reader = json_reader_of(copy, text.length);
-    status = PST_OK;
-    if (!read_set(&reader, arena, keys)) {
-        buf_printf(reason, "no set of keys (%s)",
-                   reader.problem == NULL ? "\"keys\" is missing" : reader.problem);
-        status = PST_INVALID;
-    }
-
-end:
-    free(copy);
-    arena_free(arena);
-    ERR_clear_error();
-    if (status == PST_OK)
-        *ret = keys;
+    if (!json_is_array(list))
+        buf_printf(reason, "no set of keys (%s)", set == NULL ? error.text : "the array keys is missing");
+    else if (json_array_size(list) > JWKS_KEYS_MAX)
+        buf_printf(reason, "the set has more than %u keys", JWKS_KEYS_MAX);
     else
-        jwks_unref(keys);
+        status = read_keys(list, ret);
+    json_decref(set);
+    ERR_clear_error();
     return status;
+}
+
+size_t jwks_count_unusable(const struct jwks *keys)
+{
+    return keys->unusable;
 }
 
 size_t jwks_count(const struct jwks *keys)
@@ -270,23 +290,24 @@ static size_t encode_points(const struct curve *curve, struct str signature, uin
     return length > 0 ? (size_t)length : 0;
 }
 
-static bool has_signed(const struct jwks_key *key, const struct algorithm *algorithm, const struct jwt *token)
+static bool has_signed(const struct jwks_key *key, const struct algorithm *algorithm, struct str text,
+                       struct str signature)
 {
     uint8_t encoded[SIGNATURE_BYTES_MAX];
-    struct str signature = token->signature;
     EVP_MD_CTX *context = EVP_MD_CTX_new();
     EVP_PKEY_CTX *options = NULL; /* the context's */
     bool fits;
 
-    if (key->curve != NULL)
-        signature = str_of_bytes(encoded, encode_points(key->curve, token->signature, encoded));
+    if (key->curve != NULL && key->curve != &edwards)
+        signature = str_of_bytes(encoded, encode_points(key->curve, signature, encoded));
     fits = context != NULL && signature.length > 0 &&
-           EVP_DigestVerifyInit(context, &options, algorithm->hash(), NULL, key->key) == 1 &&
+           EVP_DigestVerifyInit(context, &options, algorithm->hash == NULL ? NULL : algorithm->hash(), NULL,
+                                key->key) == 1 &&
            (key->curve != NULL || EVP_PKEY_CTX_set_rsa_padding(options, algorithm->padding) == 1) &&
            (algorithm->padding != RSA_PKCS1_PSS_PADDING ||
             EVP_PKEY_CTX_set_rsa_pss_saltlen(options, RSA_PSS_SALTLEN_DIGEST) == 1) &&
            EVP_DigestVerify(context, (const uint8_t *)signature.at, signature.length,
-                            (const uint8_t *)token->signed_text.at, token->signed_text.length) == 1;
+                            (const uint8_t *)text.at, text.length) == 1;
     EVP_MD_CTX_free(context);
     ERR_clear_error(); /* whoever uses TLS on this thread takes old errors for his own */
     return fits;
@@ -301,16 +322,12 @@ static const struct algorithm *find_algorithm(struct str name)
     return NULL;
 }
 
-enum jwks_verdict jwks_verify(const struct jwks *keys, const struct jwt *token)
+static enum jwks_verdict find_signer(const struct jwks *keys, const struct algorithm *algorithm,
+                                     struct str id, struct str text, struct str signature)
 {
-    const struct algorithm *algorithm = find_algorithm(jwt_find_text(token->header, "alg"));
-    struct str id = jwt_find_text(token->header, "kid");
     bool known = str_is_null(id);
     unsigned tried = 0;
 
-    /* "crit" lists what a reader must understand (RFC 7515); there is nothing we do */
-    if (algorithm == NULL || jwt_find(token->header, STR_LITERAL("crit")) != NULL)
-        return JWKS_REFUSED;
     for (size_t i = 0; i < keys->count && tried < KEYS_TRIED_MAX; i++) {
         const struct jwks_key *key = &keys->keys[i];
 
@@ -320,9 +337,27 @@ enum jwks_verdict jwks_verify(const struct jwks *keys, const struct jwt *token)
         if (key->curve != algorithm->curve ||
             (key->algorithm != NULL && strcmp(key->algorithm, algorithm->name) != 0))
             continue;
-        if (has_signed(key, algorithm, token))
+        if (has_signed(key, algorithm, text, signature))
             return JWKS_SIGNED;
         tried++;
     }
-    return known ? JWKS_REFUSED : JWKS_UNKNOWN_KEY;
+    return known ? JWKS_BAD_SIGNATURE : JWKS_UNKNOWN_KEY;
+}
+
+enum jwks_verdict jwks_verify(const struct jwks *keys, const struct jwt *token, const json_t *header)
+{
+    const struct algorithm *algorithm = find_algorithm(jwt_member_string(header, "alg"));
+    enum jwks_verdict verdict = JWKS_BAD_SIGNATURE;
+    size_t length = 0;
+    uint8_t *signature;
+
+    /* "crit" lists extensions that a reader must understand (RFC 7515); we support none */
+    if (algorithm == NULL || jwt_member(header, "crit") != NULL)
+        return JWKS_BAD_HEADER;
+    signature = jwt_decode(token->signature, false, &length);
+    if (signature != NULL)
+        verdict = find_signer(keys, algorithm, jwt_member_string(header, "kid"), token->signed_text,
+                              str_of_bytes(signature, length));
+    free(signature);
+    return verdict;
 }

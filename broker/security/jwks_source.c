@@ -124,7 +124,8 @@ static enum pst_status refresh_keys(struct jwks_source *source, struct buf *reas
     if (jwks_count(keys) == 0)
         LOG_WARN("jwks.fetched", "url=%s keys=0 text=\"every token is refused\"", source->url);
     else
-        LOG_INFO("jwks.fetched", "url=%s keys=%zu", source->url, jwks_count(keys));
+        LOG_INFO("jwks.fetched", "url=%s keys=%zu unusable=%zu", source->url, jwks_count(keys),
+                 jwks_count_unusable(keys));
     return PST_OK;
 }
 

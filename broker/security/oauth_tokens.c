@@ -2,8 +2,41 @@
 
 #include "common/list.h"
 
+#include <inttypes.h>
 #include <math.h>
+#include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
+
+#define REFUSAL_BYTES_MAX 256
+#define QUOTED_BYTES_MAX  80 /* of a claim in a refusal */
+#define MALFORMED         "the token is malformed: it must be a JWT of three parts with valid JSON"
+
+static bool refuse_grant(struct oauth_grant *grant, struct arena *arena, const char *format, ...)
+    PRINTF_LIKE(3, 4);
+
+/* Returns false. */
+static bool refuse_grant(struct oauth_grant *grant, struct arena *arena, const char *format, ...)
+{
+    char text[REFUSAL_BYTES_MAX];
+    va_list arguments;
+
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    grant->refusal = arena_str_dup(arena, str_of(text));
+    if (grant->refusal == NULL)
+        grant->refusal = "out of memory";
+    return false;
+}
+
+/* For a refusal. */
+static struct str quote_claim(struct str text)
+{
+    if (str_is_null(text))
+        return STR_LITERAL("missing");
+    return str_of_bytes(text.at, text.length < QUOTED_BYTES_MAX ? text.length : QUOTED_BYTES_MAX);
+}
 
 static bool is_claim_blank(char c)
 {
@@ -21,13 +54,32 @@ static struct str trim_claim(struct str text)
 }
 
 /* Seconds; false: there is no such claim, or it is no number. */
-static bool read_time_claim(const struct jwt *token, const char *claim, double *ret)
+static bool read_time_claim(const json_t *claims, const char *claim, double *ret)
 {
-    const struct jwt_member *member = jwt_find(token->claims, str_of(claim));
+    const json_t *value = jwt_member(claims, claim);
 
-    if (member == NULL || member->kind != JWT_NUMBER || fabs(member->number) > 1e15)
-        return false;
-    *ret = member->number;
+    *ret = json_number_value(value);
+    return json_is_number(value) && fabs(*ret) <= 1e15;
+}
+
+static bool check_expiry(int64_t now_ms, int64_t clock_skew_ms, struct arena *arena,
+                         struct oauth_grant *grant)
+{
+    grant->valid_to_ms = grant->expires_ms > now_ms ? grant->expires_ms : grant->expires_ms + clock_skew_ms;
+    return grant->valid_to_ms > now_ms || refuse_grant(grant, arena, "the token expired %" PRId64 " s ago",
+                                                       (now_ms - grant->expires_ms) / 1000);
+}
+
+static bool grant_user(struct str user, const char *claim, struct arena *arena, struct oauth_grant *grant)
+{
+    char *copy;
+
+    if (trim_claim(user).length == 0)
+        return refuse_grant(grant, arena, "the token names no user in its claim %s", claim);
+    copy = arena_alloc(arena, user.length);
+    if (copy == NULL)
+        return refuse_grant(grant, arena, "out of memory");
+    grant->user = str_of_bytes(memcpy(copy, user.at, user.length), user.length);
     return true;
 }
 
@@ -41,17 +93,13 @@ struct oauth_unsecured {
     int64_t clock_skew_ms;
 };
 
-static bool has_scope(const struct jwt_member *scope, struct str item)
+static bool has_scope(const json_t *scope, struct str item)
 {
-    if (scope == NULL)
-        return false;
-    if (scope->kind == JWT_TEXT)
-        return str_equal(trim_claim(scope->text), item);
-    for (const struct jwt_text *at = scope->texts; at != NULL; at = at->next) {
-        if (str_equal(trim_claim(at->text), item))
+    for (size_t i = 0; i < json_array_size(scope); i++) {
+        if (str_equal(trim_claim(jwt_string(json_array_get(scope, i))), item))
             return true;
     }
-    return false;
+    return str_equal(trim_claim(jwt_string(scope)), item);
 }
 
 static bool next_scope(struct str *left, struct str *ret)
@@ -78,9 +126,9 @@ static struct str name_scope(const struct oauth_unsecured *tokens, struct arena 
     return str_of(text == NULL ? NULL : arena_printf(arena, "%s]", text));
 }
 
-static bool has_wanted_scope(const struct oauth_unsecured *tokens, const struct jwt *token)
+static bool has_wanted_scope(const struct oauth_unsecured *tokens, const json_t *claims)
 {
-    const struct jwt_member *scope = jwt_find(token->claims, str_of(tokens->scope_claim));
+    const json_t *scope = jwt_member(claims, tokens->scope_claim);
     struct str left = str_of(tokens->wanted_scope);
     struct str word;
 
@@ -91,32 +139,46 @@ static bool has_wanted_scope(const struct oauth_unsecured *tokens, const struct 
     return true;
 }
 
+static bool check_unsecured_claims(const struct oauth_unsecured *tokens, const json_t *claims, int64_t now_ms,
+                                   struct arena *arena, struct oauth_grant *ret)
+{
+    struct str user = jwt_member_string(claims, tokens->user_claim);
+    double expires, since;
+
+    if (!read_time_claim(claims, "exp", &expires))
+        return refuse_grant(ret, arena, "the token needs a number in its claim exp");
+    ret->expires_ms = (int64_t)(expires * 1000 + 0.5);
+    if (!check_expiry(now_ms, tokens->clock_skew_ms, arena, ret))
+        return false;
+    if (jwt_member(claims, "iat") != NULL && (!read_time_claim(claims, "iat", &since) || expires <= since ||
+                                              since * 1000 > (double)(now_ms + tokens->clock_skew_ms)))
+        return refuse_grant(ret, arena, "the token's claim iat must be a past time before exp");
+    if (trim_claim(user).length == 0 || has_wanted_scope(tokens, claims))
+        return grant_user(user, tokens->user_claim, arena, ret);
+    ret->missing_scope = name_scope(tokens, arena);
+    return refuse_grant(ret, arena, "the token lacks the required scope %s", tokens->wanted_scope);
+}
+
 static bool check_unsecured(const struct oauth_tokens *base, struct str text, int64_t now_ms,
                             struct arena *arena, struct oauth_grant *ret)
 {
     const struct oauth_unsecured *tokens = CONTAINER_OF(base, const struct oauth_unsecured, base);
-    const struct jwt_member *issued;
     struct jwt token;
-    double expires, since;
+    json_t *header = jwt_split(text, &token) ? jwt_read_part(token.header, 0) : NULL;
+    json_t *claims = header == NULL ? NULL : jwt_read_part(token.claims, 0);
+    bool valid;
 
     *ret = (struct oauth_grant){.expires_ms = 0};
-    if (!jwt_parse(text, arena, &token) || !str_equal_text(jwt_find_text(token.header, "alg"), "none") ||
-        token.signature.length > 0)
-        return false;
-    ret->user = jwt_find_text(token.claims, tokens->user_claim);
-    issued = jwt_find(token.claims, STR_LITERAL("iat"));
-    if (trim_claim(ret->user).length == 0 || !read_time_claim(&token, "exp", &expires) ||
-        (double)(now_ms - tokens->clock_skew_ms) >= expires * 1000)
-        return false;
-    if (issued != NULL && (!read_time_claim(&token, "iat", &since) || expires <= since ||
-                           since * 1000 > (double)(now_ms + tokens->clock_skew_ms)))
-        return false;
-    ret->expires_ms = (int64_t)(expires * 1000 + 0.5);
-    ret->valid_to_ms = ret->expires_ms > now_ms ? ret->expires_ms : ret->expires_ms + tokens->clock_skew_ms;
-    if (has_wanted_scope(tokens, &token))
-        return true;
-    ret->missing_scope = name_scope(tokens, arena);
-    return false;
+    if (claims == NULL)
+        valid = refuse_grant(ret, arena, MALFORMED);
+    else if (!str_equal_text(jwt_member_string(header, "alg"), "none") || token.signature.length > 0)
+        valid =
+            refuse_grant(ret, arena, "the token is signed, but this listener takes unsecured tokens only");
+    else
+        valid = check_unsecured_claims(tokens, claims, now_ms, arena, ret);
+    json_decref(header);
+    json_decref(claims);
+    return valid;
 }
 
 static void free_unsecured(struct oauth_tokens *base)
@@ -176,83 +238,141 @@ struct oauth_signed {
     int64_t clock_skew_ms;
 };
 
-static bool is_signed(const struct oauth_signed *tokens, const struct jwt *token)
+static bool check_signature(const struct oauth_signed *tokens, const struct jwt *token, const json_t *header,
+                            struct arena *arena, struct oauth_grant *grant)
 {
+    struct str id = jwt_member_string(header, "kid");
     struct jwks *keys = jwks_source_keys(tokens->keys);
-    enum jwks_verdict verdict = keys == NULL ? JWKS_UNKNOWN_KEY : jwks_verify(keys, token);
+    enum jwks_verdict verdict;
 
+    if (keys == NULL)
+        return refuse_grant(grant, arena, "the JWKS file cannot be read: see jwks.failed in the log");
+    verdict = jwks_verify(keys, token, header);
     jwks_unref(keys);
-    if (verdict == JWKS_UNKNOWN_KEY)
-        jwks_source_miss(tokens->keys, jwt_find_text(token->header, "kid"));
-    return verdict == JWKS_SIGNED;
+    switch (verdict) {
+    case JWKS_SIGNED:
+        return true;
+    case JWKS_UNKNOWN_KEY:
+        jwks_source_miss(tokens->keys, id);
+        return refuse_grant(grant, arena, "the token's key (kid %.*s) is not in the JWKS",
+                            STR_FORMAT(quote_claim(id)));
+    case JWKS_BAD_HEADER:
+        return refuse_grant(grant, arena,
+                            "the token's algorithm (alg %.*s) or its crit header is not supported",
+                            STR_FORMAT(quote_claim(jwt_member_string(header, "alg"))));
+    case JWKS_BAD_SIGNATURE:
+        break;
+    }
+    return refuse_grant(grant, arena, "the token's signature is invalid");
 }
 
 /* A token that is for somebody must be for us, and one for us must say so. */
-static bool is_for_us(const struct oauth_signed *tokens, const struct jwt *token)
+static bool is_for_us(const struct oauth_signed *tokens, const json_t *audience)
 {
-    const struct jwt_member *audience = jwt_find(token->claims, STR_LITERAL("aud"));
     struct str wanted = str_items(str_of(tokens->audience));
+    bool found = false;
 
     if (audience == NULL || str_is_null(wanted))
         return audience == NULL && str_is_null(wanted);
-    if (audience->kind == JWT_TEXT)
-        return str_list_has(wanted, audience->text);
-    for (const struct jwt_text *at = audience->texts; at != NULL && audience->kind == JWT_TEXTS;
-         at = at->next) {
-        if (str_list_has(wanted, at->text))
-            return true;
+    if (json_is_string(audience))
+        return str_list_has(wanted, jwt_string(audience));
+    for (size_t i = 0; i < json_array_size(audience); i++) {
+        struct str name = jwt_string(json_array_get(audience, i));
+
+        if (str_is_null(name))
+            return false;
+        found |= str_list_has(wanted, name);
     }
-    return false;
+    return found;
 }
 
 /* Seconds are compared, with what the clocks may differ. */
-static bool is_in_time(const struct oauth_signed *tokens, const struct jwt *token, int64_t now_ms,
-                       int64_t *ret_expires_ms)
+static bool check_times(const struct oauth_signed *tokens, const json_t *claims, int64_t now_ms,
+                        struct arena *arena, struct oauth_grant *grant)
 {
     double expires, issued, start = 0;
 
-    if (!read_time_claim(token, "exp", &expires) || !read_time_claim(token, "iat", &issued) ||
-        (jwt_find(token->claims, STR_LITERAL("nbf")) != NULL && !read_time_claim(token, "nbf", &start)))
+    if (!read_time_claim(claims, "exp", &expires) || !read_time_claim(claims, "iat", &issued) ||
+        (jwt_member(claims, "nbf") != NULL && !read_time_claim(claims, "nbf", &start)))
+        return refuse_grant(grant, arena,
+                            "the token needs numbers in exp and iat, and in nbf if it has that");
+    grant->expires_ms = (int64_t)expires * 1000;
+    if (!check_expiry(now_ms, tokens->clock_skew_ms, arena, grant))
         return false;
-    *ret_expires_ms = (int64_t)expires * 1000;
-    return *ret_expires_ms > now_ms - tokens->clock_skew_ms && (int64_t)issued <= (int64_t)expires &&
-           issued >= 0 && start <= expires && (int64_t)start * 1000 <= now_ms + tokens->clock_skew_ms;
+    if (issued < 0 || (int64_t)issued > (int64_t)expires || start > expires)
+        return refuse_grant(grant, arena, "the token's iat or nbf is negative or after its exp");
+    return (int64_t)start * 1000 <= now_ms + tokens->clock_skew_ms ||
+           refuse_grant(grant, arena, "the token is not valid yet (nbf): check the clocks");
 }
 
-/* Nobody uses the scope, but Kafka refuses a token where it is malformed. */
-static bool has_good_scope(const struct oauth_signed *tokens, const struct jwt *token)
+/* Nobody uses the scope, but Kafka refuses a token where it is blank or has an item twice. */
+static bool has_good_scope(const json_t *scope)
 {
-    const struct jwt_member *scope = jwt_find(token->claims, str_of(tokens->scope_claim));
+    json_t *seen;
+    bool good = true;
 
-    if (scope == NULL || scope->kind == JWT_NUMBER)
-        return true;
-    if (scope->kind == JWT_TEXT)
-        return trim_claim(scope->text).length > 0;
-    for (const struct jwt_text *at = scope->texts; at != NULL; at = at->next) {
-        if (trim_claim(at->text).length == 0)
-            return false;
-        for (const struct jwt_text *other = at->next; other != NULL; other = other->next) {
-            if (str_equal(trim_claim(at->text), trim_claim(other->text)))
-                return false;
-        }
+    if (!json_is_array(scope))
+        return !json_is_string(scope) || trim_claim(jwt_string(scope)).length > 0;
+    seen = json_object();
+    for (size_t i = 0; good && i < json_array_size(scope); i++) {
+        struct str item = trim_claim(jwt_string(json_array_get(scope, i)));
+
+        good =
+            str_is_null(item) || (item.length > 0 && json_object_getn(seen, item.at, item.length) == NULL &&
+                                  json_object_setn_new(seen, item.at, item.length, json_true()) == 0);
     }
-    return true;
+    json_decref(seen);
+    return good;
 }
 
+static bool check_signed_claims(const struct oauth_signed *tokens, const json_t *claims, int64_t now_ms,
+                                struct arena *arena, struct oauth_grant *grant)
+{
+    const json_t *audience = jwt_member(claims, "aud");
+    struct str issuer = jwt_member_string(claims, "iss");
+
+    if (!is_for_us(tokens, audience))
+        return refuse_grant(
+            grant, arena, "the token's audience is %.*s, but sasl.oauthbearer.expected.audience is %s",
+            STR_FORMAT(
+                quote_claim(jwt_string(json_is_array(audience) ? json_array_get(audience, 0) : audience))),
+            tokens->audience[0] == '\0' ? "not set" : tokens->audience);
+    if (tokens->issuer[0] != '\0' && !str_equal_text(issuer, tokens->issuer))
+        return refuse_grant(grant, arena,
+                            "the token's issuer is %.*s, but sasl.oauthbearer.expected.issuer is %s",
+                            STR_FORMAT(quote_claim(issuer)), tokens->issuer);
+    if (!check_times(tokens, claims, now_ms, arena, grant))
+        return false;
+    if (!has_good_scope(jwt_member(claims, tokens->scope_claim)))
+        return refuse_grant(grant, arena, "the token's claim %s has a blank or repeated item",
+                            tokens->scope_claim);
+    return grant_user(trim_claim(jwt_member_string(claims, tokens->user_claim)), tokens->user_claim, arena,
+                      grant);
+}
+
+/* The claims are parsed only after the signature has been verified. */
 static bool check_signed(const struct oauth_tokens *base, struct str text, int64_t now_ms,
                          struct arena *arena, struct oauth_grant *ret)
 {
     const struct oauth_signed *tokens = CONTAINER_OF(base, const struct oauth_signed, base);
     struct jwt token;
+    json_t *header = jwt_split(text, &token) ? jwt_read_part(token.header, JSON_REJECT_DUPLICATES) : NULL;
+    json_t *claims;
+    bool valid;
 
     *ret = (struct oauth_grant){.expires_ms = 0};
-    if (!jwt_parse(text, arena, &token) || !is_signed(tokens, &token) || !is_for_us(tokens, &token) ||
-        (tokens->issuer[0] != '\0' && !str_equal_text(jwt_find_text(token.claims, "iss"), tokens->issuer)) ||
-        !is_in_time(tokens, &token, now_ms, &ret->expires_ms) || !has_good_scope(tokens, &token))
+    if (header == NULL)
+        return refuse_grant(ret, arena, MALFORMED);
+    valid = check_signature(tokens, &token, header, arena, ret);
+    json_decref(header);
+    if (!valid)
         return false;
-    ret->valid_to_ms = ret->expires_ms > now_ms ? ret->expires_ms : ret->expires_ms + tokens->clock_skew_ms;
-    ret->user = trim_claim(jwt_find_text(token.claims, tokens->user_claim));
-    return ret->user.length > 0;
+    claims = jwt_read_part(token.claims, JSON_REJECT_DUPLICATES);
+    valid = claims == NULL
+                ? refuse_grant(ret, arena, "the token's claims are malformed, repeated or too many")
+                : check_signed_claims(tokens, claims, now_ms, arena, ret);
+    json_decref(claims);
+    return valid;
 }
 
 static void free_signed(struct oauth_tokens *base)

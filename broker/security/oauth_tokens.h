@@ -5,6 +5,7 @@
 #define PENSTOCK_BROKER_SECURITY_OAUTH_TOKENS_H
 
 #include "broker/security/jwks_source.h"
+#include "common/arena.h"
 #include "common/jaas.h"
 
 struct oauth_grant {
@@ -12,10 +13,12 @@ struct oauth_grant {
     int64_t expires_ms;  /* what the token says */
     int64_t valid_to_ms; /* the same with what its issuer's clock may be off, if that is what it lives on */
     struct str
-        missing_scope; /* of a token that is refused for this alone: "[a, b]"; null: for another reason */
+        missing_scope;   /* of a token that is refused for this alone: "[a, b]"; null: for another reason */
+    const char *refusal; /* why the token is refused, for the log only; in the arena, may quote claims */
 };
 
 struct oauth_tokens {
+    /* The arena gets only what the grant points to. */
     bool (*check)(const struct oauth_tokens *tokens, struct str token, int64_t now_ms, struct arena *arena,
                   struct oauth_grant *ret);
     void (*free)(struct oauth_tokens *tokens);

@@ -17,6 +17,7 @@ struct oauth_exchange {
     const struct oauth_tokens *tokens;
     struct arena *arena;
     const char *problem; /* it was told why its token is refused, and has to say that it has read that */
+    const char *refusal; /* the exact reason, for the log */
 };
 
 /* ---- the client's message: "n,", perhaps "a=NAME", ",", then ^A NAME=VALUE ^A ... ^A ^A ---- */
@@ -136,12 +137,17 @@ static enum sasl_outcome oauth_step(struct sasl_exchange *base, struct str text,
     if (exchange->problem != NULL) {
         if (text.length == 1 && text.at[0] == SEPARATOR)
             buf_append_text(step->answer, exchange->problem);
+        step->reason = exchange->refusal;
         return SASL_REFUSED;
     }
-    if (!read_oauth_message(text, &message) || !read_bearer(message.bearer, &token))
+    if (!read_oauth_message(text, &message) || !read_bearer(message.bearer, &token)) {
+        step->reason = "the client's message is not a valid OAUTHBEARER message";
         return SASL_REFUSED;
-    if (!exchange->tokens->check(exchange->tokens, token, step->now_ms, exchange->arena, &grant))
+    }
+    if (!exchange->tokens->check(exchange->tokens, token, step->now_ms, exchange->arena, &grant)) {
+        exchange->refusal = grant.refusal;
         return refuse_token(exchange, grant.missing_scope, step);
+    }
     if (!str_is_null(message.as_user) && !str_equal(message.as_user, grant.user)) {
         buf_printf(
             step->answer,

@@ -8,7 +8,7 @@
 /* What checks the tokens is taken over if this succeeds. */
 MUST_CHECK enum pst_status sasl_oauth_new(struct oauth_tokens *tokens, struct sasl_mechanism **ret);
 
-#define OAUTH_MEMORY_BYTES (4u << 20) /* for what is in a token; real ones have a few KB */
+#define OAUTH_MEMORY_BYTES (4u << 20) /* the limit of a check's arena, which holds the user or a refusal */
 
 /* Checks a token that came by another way, with `oauth`, which sasl_oauth_new has made. */
 bool sasl_oauth_check(const struct sasl_mechanism *oauth, struct str token, int64_t now_ms,

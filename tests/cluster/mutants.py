@@ -15,7 +15,7 @@ import time
 from typing import NamedTuple
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-LIBRARIES = "-lssl -lcrypto -lz -llz4 -lzstd -lsnappy -lpcre2-8 -levent_core -levent_extra -levent_openssl".split()
+LIBRARIES = "-lssl -lcrypto -lz -llz4 -lzstd -lsnappy -lpcre2-8 -levent_core -levent_extra -levent_openssl -ljansson".split()
 HAS_FOLLOWERS = "atomic_load(&partition->has_followers)"
 
 

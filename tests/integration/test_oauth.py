@@ -1,5 +1,5 @@
 """Clients that log in with a bearer token: keys from a server of ours, which change, and go away."""
-import http.server, json, pathlib, ssl, threading
+import base64, http.server, json, pathlib, ssl, threading
 from messages import ask
 from penstock import *
 
@@ -161,6 +161,57 @@ def an_empty_set_behind_redirects_withdraws_every_key():
     assert "s3cret" not in reader.text()
 
 
+def encode(value):
+    raw = value if isinstance(value, bytes) else json.dumps(value).encode()
+    return base64.urlsafe_b64encode(raw).rstrip(b"=").decode()
+
+
+class Signer:
+    """An EdDSA key whose JWK uses standard base64 with padding, as some providers publish it."""
+
+    def __init__(self, name, curve="Ed25519", **more):
+        self.name, self.path = name, os.path.join(TMP, name + ".key")
+        subprocess.run(["openssl", "genpkey", "-algorithm", curve, "-out", self.path], check=True)
+        public = subprocess.check_output(["openssl", "pkey", "-in", self.path, "-pubout", "-outform", "DER"])[12:]
+        self.jwk = dict(kty="OKP", crv=curve, kid=name, x=base64.b64encode(public).decode(), **more)
+
+    def token(self, raw=None, **changes):
+        claims = dict({"sub": "alice", "iat": 1, "exp": 4102444800, "aud": "kafka", "iss": "us"}, **changes)
+        text = pathlib.Path(TMP, "signed")
+        text.write_text(encode({"alg": "EdDSA", "kid": self.name}) + "." + encode(raw or claims))
+        signature = subprocess.check_output(["openssl", "pkeyutl", "-sign", "-rawin", "-inkey", self.path, "-in", text])
+        return text.read_text() + "." + encode(signature)
+
+
+def the_log_says_why_a_token_is_refused():
+    good, long = Signer("good", key_ops=["verify"]), Signer("long", "Ed448")
+    sealing = Signer("sealing", key_ops=["encrypt"])
+    path = pathlib.Path(TMP, "edwards.json")
+    path.write_text(json.dumps({"keys": [good.jwk, long.jwk, sealing.jwk]}))
+    reader = Broker("reasons", settings(path.as_uri(), sasl_oauthbearer_expected_audience="kafka",
+                                        sasl_oauthbearer_expected_issuer="us")).start()
+    assert log_in(good.token(), reader) and log_in(long.token(groups=["g%d" % i for i in range(5000)]), reader)
+    twice = b'{"sub":"alice","sub":"admin","iat":1,"exp":4102444800,"aud":"kafka","iss":"us"}'
+    for token, reason in ((good.token(exp=2), "the token expired"), (good.token(aud=["web"]), "audience is web"),
+                          (good.token(iss="them"), "issuer is them"), (sealing.token(), "(kid sealing) is not in the JWKS"),
+                          (good.token(twice), "repeated"), (good.token(nbf=4102444000), "not valid yet"),
+                          (good.token().rsplit(".", 1)[0] + ".AAAA", "signature is invalid"),
+                          (encode({"a": [{}] * 20000}) + ".e30.AAAA", "malformed: it must be a JWT")):
+        assert log_in(token, reader) is None, reason
+        wait_for(lambda reason=reason: reason in reader.text(), reason)
+    reader.stop()
+
+
+def refused_tokens_hold_no_memory():
+    """The clients never acknowledge the refusal, so their exchanges stay open."""
+    token = encode({"alg": "RS256", "kid": "rsa"}) + "." + encode(b'{"a":[' + b'"",' * 120000 + b'""]}') + ".AAAA"
+    before, clients = broker.rss_kb(), [Client(broker.port_of("CLIENTS")) for _ in range(40)]
+    for client in clients:
+        ask(client, "SaslHandshake", 1, {"mechanism": "OAUTHBEARER"})
+        assert ask(client, "SaslAuthenticate", 1, {"authBytes": b"n,,\1auth=Bearer " + token.encode() + b"\1\1"})["authBytes"]
+    assert is_sanitized() or broker.rss_kb() - before < len(clients) * 1024, broker.rss_kb() - before
+
+
 def url_of(a_server):
     return "http://127.0.0.1:%d/keys?all" % a_server.server_port
 
@@ -171,5 +222,5 @@ broker = Broker(settings=settings(url_of(server)))
 broker.start()
 run(signed_tokens_let_their_users_in, a_new_key_is_fetched_when_a_token_names_it, keys_outlive_their_server,
     a_start_needs_keys, a_server_must_show_a_certificate_that_is_trusted, a_key_that_leaves_the_file_is_refused,
-    an_empty_set_behind_redirects_withdraws_every_key)
+    an_empty_set_behind_redirects_withdraws_every_key, the_log_says_why_a_token_is_refused, refused_tokens_hold_no_memory)
 broker.stop()
