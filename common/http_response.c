@@ -1,6 +1,8 @@
 /* Parses HTTP responses. */
 #include "common/http_client.h"
 
+#include "common/hex.h"
+
 #include <stdio.h>
 #include <strings.h>
 
@@ -39,10 +41,7 @@ static bool read_chunk_size(struct str line, size_t *ret)
 
     *ret = 0;
     for (; digits < line.length; digits++) {
-        char c = line.at[digits];
-        int value = c >= '0' && c <= '9'                     ? c - '0'
-                    : (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10
-                                                             : -1;
+        int value = hex_digit_value(line.at[digits]);
 
         if (value < 0)
             break;

@@ -1,6 +1,7 @@
 #include "common/json_reader.h"
 
 #include "common/base64.h"
+#include "common/hex.h"
 
 struct json_reader json_reader_of(char *at, size_t length)
 {
@@ -61,16 +62,13 @@ bool json_name(struct json_reader *reader, struct str *ret)
 /* Four hexadecimal digits. */
 static bool read_unit(struct json_reader *reader, uint32_t *ret)
 {
-    static const char digits[] = "0123456789abcdef0123456789ABCDEF";
-
     *ret = 0;
     for (unsigned i = 0; i < 4; i++) {
-        const char *digit =
-            reader->at == reader->end ? NULL : memchr(digits, *reader->at++, sizeof digits - 1);
+        int digit = reader->at == reader->end ? -1 : hex_digit_value(*reader->at++);
 
-        if (digit == NULL)
+        if (digit < 0)
             return json_fail(reader, "expected four hexadecimal digits after \\u");
-        *ret = *ret << 4 | ((uint32_t)(digit - digits) & 15);
+        *ret = *ret << 4 | (uint32_t)digit;
     }
     return true;
 }

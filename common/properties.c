@@ -1,5 +1,7 @@
 #include "common/properties.h"
 
+#include "common/hex.h"
+
 #include <stdlib.h>
 
 #define BYTE_ORDER_MARK "\xef\xbb\xbf" /* some editors begin with it */
@@ -25,17 +27,6 @@ static void skip_line(struct cursor *c)
 {
     while (c->at < c->end && *c->at != '\n' && *c->at != '\r')
         c->at++;
-}
-
-static int property_hex_digit(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    if (c >= 'a' && c <= 'f')
-        return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F')
-        return c - 'A' + 10;
-    return -1;
 }
 
 static size_t put_utf8(char *to, unsigned code)
@@ -87,7 +78,7 @@ static size_t unescape(struct cursor *c, char *to)
         return 0;
     case 'u':
         for (int i = 0; i < 4; i++) {
-            int digit = i < c->end - c->at ? property_hex_digit(c->at[i]) : -1;
+            int digit = i < c->end - c->at ? hex_digit_value(c->at[i]) : -1;
 
             if (digit < 0) {
                 *to = 'u';

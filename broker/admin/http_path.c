@@ -1,19 +1,12 @@
 #include "broker/admin/http_path.h"
 
-static int hex_value(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    if (c >= 'a' && c <= 'f')
-        return c - 'a' + 10;
-    return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
+#include "common/hex.h"
 
 /* The byte that "%41" stands for; -1: it stands for none. */
 static int escaped_byte(struct str text)
 {
-    int high = text.length < 3 ? -1 : hex_value(text.at[1]);
-    int low = high < 0 ? -1 : hex_value(text.at[2]);
+    int high = text.length < 3 ? -1 : hex_digit_value(text.at[1]);
+    int low = high < 0 ? -1 : hex_digit_value(text.at[2]);
 
     return low < 0 ? -1 : high * 16 + low;
 }

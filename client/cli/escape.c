@@ -1,23 +1,16 @@
 #include "client/cli/escape.h"
 
+#include "common/hex.h"
+
 #include <stdlib.h>
-
-static int escape_hex_digit(char c)
-{
-    static const char digits[] = "0123456789abcdefABCDEF";
-    const char *found = c == '\0' ? NULL : strchr(digits, c);
-    int place = found == NULL ? -1 : (int)(found - digits);
-
-    return place < 16 ? place : place - 6;
-}
 
 size_t escape_read(const char *at, char *ret)
 {
     static const char names[] = "nrt0\\", bytes[] = "\n\r\t\0\\";
     const char *found = at[1] == '\0' ? NULL : strchr(names, at[1]);
 
-    if (at[1] == 'x' && escape_hex_digit(at[2]) >= 0 && escape_hex_digit(at[3]) >= 0) {
-        *ret = (char)(escape_hex_digit(at[2]) << 4 | escape_hex_digit(at[3]));
+    if (at[1] == 'x' && hex_digit_value(at[2]) >= 0 && hex_digit_value(at[3]) >= 0) {
+        *ret = (char)(hex_digit_value(at[2]) << 4 | hex_digit_value(at[3]));
         return 4;
     }
     *ret = found == NULL ? '\\' : bytes[found - names];
