@@ -3,6 +3,7 @@
 #include "broker/cmdline.h"
 #include "broker/environment.h"
 #include "broker/option_rules.h"
+#include "broker/restart_needed.h"
 #include "common/logger.h"
 #include "common/notify.h"
 #include "common/output.h"
@@ -104,8 +105,20 @@ static void apply_logger(const struct broker_options *options)
     logger_set_json(strcmp(options->logger_format, "json") == 0);
 }
 
+static void warn_of_restart(const struct broker_options *started, const struct broker_options *fresh)
+{
+    struct buf keys;
+
+    buf_init(&keys, MESSAGES_BYTES_MAX);
+    restart_needed_keys(started, fresh, &keys);
+    if (keys.length > 0)
+        LOG_WARN("daemon.restart.needed", "text=\"the old values stay in force until a restart\" keys=%.*s",
+                 STR_FORMAT(buf_view(&keys)));
+    buf_free(&keys);
+}
+
 /* SIGHUP: applies the reloadable options and keeps the others. */
-static void reload(struct broker *broker, int argc, char **argv)
+static void reload(struct broker *broker, const struct broker_options *started, int argc, char **argv)
 {
     struct broker_options fresh;
     struct buf messages;
@@ -117,6 +130,7 @@ static void reload(struct broker *broker, int argc, char **argv)
         options_free(&fresh);
     } else {
         apply_logger(&fresh);
+        warn_of_restart(started, &fresh);
         broker_reload(broker, &fresh);
         LOG_INFO("daemon.reloaded", "warnings=\"%.*s\"", STR_FORMAT(buf_view(&messages)));
     }
@@ -124,7 +138,8 @@ static void reload(struct broker *broker, int argc, char **argv)
 }
 
 /* Returns after SIGTERM or SIGINT; false: when the broker cannot go on. */
-static bool serve_broker(struct broker *broker, int signals, int argc, char **argv)
+static bool serve_broker(struct broker *broker, const struct broker_options *started, int signals, int argc,
+                         char **argv)
 {
     for (;;) {
         struct pollfd poll_fd = {.fd = signals, .events = POLLIN};
@@ -141,12 +156,14 @@ static bool serve_broker(struct broker *broker, int signals, int argc, char **ar
                 LOG_INFO("daemon.stopping", "signal=%u", info.ssi_signo);
                 return true;
             }
-            reload(broker, argc, argv);
+            reload(broker, started, argc, argv);
         }
     }
 }
 
-static int run_daemon(struct broker_options *options, int argc, char **argv)
+/* `started` is a copy of the options, which the broker does not change. */
+static int run_daemon(struct broker_options *options, const struct broker_options *started, int argc,
+                      char **argv)
 {
     struct buf messages;
     struct broker *broker;
@@ -174,7 +191,7 @@ static int run_daemon(struct broker_options *options, int argc, char **argv)
     broker_announce(broker);
     environment_announce();
     notify_service("READY=1\nSTATUS=Serving"); /* replaces the progress of a recovery */
-    served = serve_broker(broker, signals, argc, argv);
+    served = serve_broker(broker, started, signals, argc, argv);
     notify_service("STOPPING=1");
     status = broker_stop(broker);
     LOG_INFO("daemon.stopped", status == PST_OK ? "clean=true" : "clean=false");
@@ -189,7 +206,7 @@ static const char *const loggers[] = {
 
 int main(int argc, char **argv)
 {
-    struct broker_options options;
+    struct broker_options options, started;
     struct buf messages;
     enum cmdline_action action;
     int code = EXIT_SUCCESS;
@@ -203,7 +220,11 @@ int main(int argc, char **argv)
     buf_reset(&messages);
     switch (action) {
     case CMDLINE_RUN:
-        code = run_daemon(&options, argc, argv);
+        if (options_init(&started) == PST_OK && options_copy(&started, &options) == PST_OK)
+            code = run_daemon(&options, &started, argc, argv);
+        else
+            code = EXIT_FAILURE;
+        options_free(&started);
         break;
     case CMDLINE_CHECK:
         logger_set_level(LOGGER_WARN);
