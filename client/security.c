@@ -148,6 +148,7 @@ static pst_err_t pick_keys(const struct pst_config *config, struct tls_picks *pi
 static pst_err_t open_tls(const struct pst_config *config, struct tls_context **ret, struct pst_error *error)
 {
     struct tls_settings settings = {
+        .crl_location = config->text[OPTION_CRL_LOCATION],
         .protocols = config->text[OPTION_TLS_PROTOCOLS],
         .cipher_suites = config->text[OPTION_CIPHER_SUITES],
         .any_host = config->number[OPTION_ENDPOINT_CHECK] != 0,
@@ -162,6 +163,9 @@ static pst_err_t open_tls(const struct pst_config *config, struct tls_context **
         return error_set(error, PST_ERR_INVALID_CONFIG,
                          "ssl.endpoint.identification.algorithm=https contradicts "
                          "enable.ssl.certificate.verification=false");
+    if (settings.any_certificate && settings.crl_location[0] != '\0')
+        return error_set(error, PST_ERR_INVALID_CONFIG,
+                         "ssl.crl.location contradicts enable.ssl.certificate.verification=false");
     code = pick_trust(config, &picks, &settings.trust, error);
     if (code == PST_ERR_NONE)
         code = pick_keys(config, &picks, &settings.keys, error);

@@ -8,6 +8,12 @@
 #include <stdlib.h>
 
 #define JKS_MAGIC        0xFEEDFEEDu
+#define JCEKS_MAGIC      0xCECECECEu
+#define JCEKS_KEY_OID    "1.3.6.1.4.1.42.2.19.1" /* PBEWithMD5AndTripleDES */
+#define JCEKS_ROUNDS_MAX 5000000                 /* as in Java */
+#define JCEKS_SALT_BYTES 8
+#define MD5_BYTES        16u
+#define DES3_KEY_BYTES   24u
 #define JKS_HEADER_BYTES 12u
 #define SHA1_BYTES       20u
 #define ALIAS_TIME_BYTES 8u
@@ -17,7 +23,8 @@ enum entry_tag { ENTRY_KEY = 1, ENTRY_CERTIFICATE = 2 };
 
 bool jks_is_one(struct str content)
 {
-    return content.length >= JKS_HEADER_BYTES + SHA1_BYTES && load_be32(content.at) == JKS_MAGIC;
+    return content.length >= JKS_HEADER_BYTES + SHA1_BYTES &&
+           (load_be32(content.at) == JKS_MAGIC || load_be32(content.at) == JCEKS_MAGIC);
 }
 
 /* ---- hashes ---- */
@@ -174,18 +181,97 @@ static enum pst_status uncover(const struct password *password, const uint8_t *f
     return memcmp(hash, check, SHA1_BYTES) == 0 ? PST_OK : PST_DENIED;
 }
 
+/* ---- keys of JCEKS ---- */
+
+/* Each half of the salt is hashed with the password again and again; the hashes are key and IV. */
+static bool derive_jceks_key(const uint8_t *salt, long rounds, const char *password,
+                             uint8_t ret[2 * MD5_BYTES])
+{
+    EVP_MD *md5 = EVP_MD_fetch(NULL, "MD5", NULL);
+    EVP_MD_CTX *hash = EVP_MD_CTX_new();
+    bool done = md5 != NULL && hash != NULL;
+
+    for (size_t half = 0; half < 2; half++) {
+        uint8_t *digest = ret + half * MD5_BYTES;
+
+        memcpy(digest, salt + half * JCEKS_SALT_BYTES / 2, JCEKS_SALT_BYTES / 2);
+        for (long i = 0; i < rounds && done; i++)
+            done = EVP_DigestInit_ex(hash, md5, NULL) == 1 &&
+                   EVP_DigestUpdate(hash, digest, i == 0 ? JCEKS_SALT_BYTES / 2 : MD5_BYTES) == 1 &&
+                   EVP_DigestUpdate(hash, password, strlen(password)) == 1 &&
+                   EVP_DigestFinal_ex(hash, digest, NULL) == 1;
+    }
+    EVP_MD_CTX_free(hash);
+    EVP_MD_free(md5);
+    return done;
+}
+
+static bool decrypt_jceks_key(const uint8_t secret[2 * MD5_BYTES], const ASN1_OCTET_STRING *bytes,
+                              uint8_t *to, size_t *ret_length)
+{
+    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
+    int length = 0, rest = 0;
+    bool done = cipher != NULL &&
+                EVP_DecryptInit_ex(cipher, EVP_des_ede3_cbc(), NULL, secret, secret + DES3_KEY_BYTES) == 1 &&
+                EVP_DecryptUpdate(cipher, to, &length, ASN1_STRING_get0_data(bytes),
+                                  ASN1_STRING_length(bytes)) == 1 &&
+                EVP_DecryptFinal_ex(cipher, to + length, &rest) == 1;
+
+    EVP_CIPHER_CTX_free(cipher);
+    *ret_length = (size_t)length + (size_t)rest;
+    return done;
+}
+
+static enum pst_status open_jceks_key(const X509_ALGOR *algorithm, const ASN1_OCTET_STRING *bytes,
+                                      const char *password, uint8_t **ret, size_t *ret_length)
+{
+    PBEPARAM *parameters = ASN1_TYPE_unpack_sequence(ASN1_ITEM_rptr(PBEPARAM), algorithm->parameter);
+    long rounds = parameters == NULL ? 0 : ASN1_INTEGER_get(parameters->iter);
+    size_t room = (size_t)ASN1_STRING_length(bytes) + EVP_MAX_BLOCK_LENGTH;
+    uint8_t secret[2 * MD5_BYTES], *opened = malloc(room);
+    enum pst_status status = PST_OK;
+
+    if (rounds < 1 || rounds > JCEKS_ROUNDS_MAX || ASN1_STRING_length(parameters->salt) != JCEKS_SALT_BYTES)
+        status = PST_CORRUPT;
+    else if (opened == NULL ||
+             !derive_jceks_key(ASN1_STRING_get0_data(parameters->salt), rounds, password, secret))
+        status = PST_NOMEM;
+    else if (!decrypt_jceks_key(secret, bytes, opened, ret_length))
+        status = PST_DENIED;
+    OPENSSL_cleanse(secret, sizeof secret);
+    PBEPARAM_free(parameters);
+    if (status == PST_OK)
+        *ret = opened;
+    else
+        free(opened);
+    return status;
+}
+
+static bool is_jceks_key(const X509_ALGOR *algorithm)
+{
+    char oid[2 * sizeof JCEKS_KEY_OID];
+
+    return OBJ_obj2txt(oid, sizeof oid, algorithm->algorithm, 1) > 0 && strcmp(oid, JCEKS_KEY_OID) == 0;
+}
+
 enum pst_status jks_open_key(struct str key, const char *text, uint8_t **ret, size_t *ret_length)
 {
     const unsigned char *at = (const unsigned char *)key.at;
     X509_SIG *wrapped = d2i_X509_SIG(NULL, &at, (long)key.length);
     const ASN1_OCTET_STRING *bytes = NULL;
+    const X509_ALGOR *algorithm = NULL;
     enum pst_status status = PST_CORRUPT;
     struct password password = {0};
     uint8_t *opened = NULL;
     size_t length = 0;
 
     if (wrapped != NULL)
-        X509_SIG_get0(wrapped, NULL, &bytes);
+        X509_SIG_get0(wrapped, &algorithm, &bytes);
+    if (bytes != NULL && is_jceks_key(algorithm)) {
+        status = open_jceks_key(algorithm, bytes, text, ret, ret_length);
+        X509_SIG_free(wrapped);
+        return status;
+    }
     if (bytes != NULL && ASN1_STRING_length(bytes) > (int)(2 * SHA1_BYTES)) {
         length = (size_t)ASN1_STRING_length(bytes) - 2 * SHA1_BYTES;
         opened = malloc(length);

@@ -1,9 +1,11 @@
-/* Java's key stores (JKS), read as keytool writes them.  Threads: any.
+/* Java's key stores (JKS, JCEKS), read as keytool writes them.  Threads: any.
  *
  *     magic 0xFEEDFEED | version 1 or 2 | number of entries | entries | SHA-1 of the password and all before
  *     entry: tag | alias | time | tag 1: a protected key and its chain of certificates, tag 2: a certificate
  *
- * Numbers are 32 bits, text has 16 bits of length, certificates the text "X.509" (version 2) and 32 bits. */
+ * Numbers are 32 bits, text has 16 bits of length, certificates the text "X.509" (version 2) and 32 bits.
+ * JCEKS has the magic 0xCECECECE and protects keys with triple DES.  Its secret key entries (tag 3) are
+ * serialised Java objects, which count as damage here. */
 #ifndef PENSTOCK_COMMON_JKS_H
 #define PENSTOCK_COMMON_JKS_H
 

@@ -7,6 +7,7 @@
 #include <openssl/err.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <time.h>
 
 #define CIPHERS_TEXT_MAX 4096u
 
@@ -85,6 +86,13 @@ static struct str openssl_name(SSL_CTX *ssl, struct str given)
     return SSL_CTX_set_cipher_list(ssl, name) == 1 ? given : str_of("");
 }
 
+/* Lists written for Java name suites that OpenSSL was built without.  Leaving them out only narrows the
+ * choice. */
+static bool is_iana_suite(struct str name)
+{
+    return memmem(name.at, name.length, "_WITH_", strlen("_WITH_")) != NULL;
+}
+
 static bool set_cipher_lists(SSL_CTX *ssl, struct buf *old, struct buf *new)
 {
     buf_put_u8(old, 0);
@@ -115,6 +123,9 @@ static enum pst_status set_cipher_suites(SSL_CTX *ssl, const char *names, struct
     while (status == PST_OK && str_next_item(&list, &name)) {
         struct str found = openssl_name(ssl, name);
 
+        if (str_equal_text(name, "TLS_EMPTY_RENEGOTIATION_INFO_SCSV") ||
+            (found.length == 0 && is_iana_suite(name)))
+            continue;
         if (found.length == 0) {
             buf_printf(reason,
                        "ssl.cipher.suites: %.*s is unknown: take IANA's names, as TLS_AES_256_GCM_SHA384",
@@ -123,6 +134,11 @@ static enum pst_status set_cipher_suites(SSL_CTX *ssl, const char *names, struct
         } else {
             add_name(strncmp(found.at, "TLS_", 4) == 0 ? &new : &old, found);
         }
+    }
+    if (status == PST_OK && old.length + new.length == 0) {
+        buf_append_text(
+            reason, "ssl.cipher.suites: OpenSSL has none of them: `openssl ciphers -stdname` lists its own");
+        status = PST_INVALID;
     }
     if (status == PST_OK && !set_cipher_lists(ssl, &old, &new)) {
         buf_printf(reason, "ssl.cipher.suites: %s", tls_openssl_reason());
@@ -135,9 +151,32 @@ static enum pst_status set_cipher_suites(SSL_CTX *ssl, const char *names, struct
 
 /* ---- stores ---- */
 
-static enum pst_status use_keys(SSL_CTX *ssl, const struct tls_settings *settings, struct buf *reason)
+int64_t tls_time_s(const ASN1_TIME *time)
 {
-    struct tls_items items;
+    struct tm tm;
+
+    return ASN1_TIME_to_tm(time, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
+}
+
+static int64_t earliest_expiry_s(const struct tls_items *keys)
+{
+    int64_t earliest_s = INT64_MAX;
+
+    for (; keys != NULL; keys = keys->next) {
+        for (int i = 0; i < sk_X509_num(keys->certificates); i++) {
+            int64_t end_s = tls_time_s(X509_get0_notAfter(sk_X509_value(keys->certificates, i)));
+
+            earliest_s = end_s < earliest_s ? end_s : earliest_s;
+        }
+    }
+    return earliest_s;
+}
+
+static enum pst_status use_keys(struct tls_context *context, const struct tls_settings *settings,
+                                struct buf *reason)
+{
+    struct tls_items *keys = &context->keys;
+    struct stack_st_X509 *issuers;
     enum pst_status status;
     X509 *own;
 
@@ -147,16 +186,21 @@ static enum pst_status use_keys(SSL_CTX *ssl, const struct tls_settings *setting
         buf_append_text(reason, "ssl.keystore.location is missing: a server needs a key and its certificate");
         return PST_INVALID;
     }
-    status = tls_keys_read(&settings->keys, &items, reason);
+    status = tls_keys_read(&settings->keys, keys, reason);
     if (status != PST_OK)
         return status;
-    own = sk_X509_shift(items.certificates);
-    if (SSL_CTX_use_cert_and_key(ssl, own, items.key, items.certificates, 1) != 1) {
+    context->expiry.certificate_s = earliest_expiry_s(keys);
+    if (keys->next != NULL)
+        SSL_CTX_set_cert_cb(context->ssl, tls_choose_key, keys);
+    issuers = sk_X509_dup(keys->certificates);
+    if (issuers == NULL)
+        return PST_NOMEM;
+    own = sk_X509_shift(issuers);
+    if (SSL_CTX_use_cert_and_key(context->ssl, own, keys->key, issuers, 1) != 1) {
         buf_printf(reason, "the key store's certificate cannot be used: %s", tls_openssl_reason());
         status = PST_INVALID;
     }
-    X509_free(own);
-    tls_items_free(&items);
+    sk_X509_free(issuers);
     return status;
 }
 
@@ -251,6 +295,7 @@ enum pst_status tls_context_new(const struct tls_settings *settings, struct tls_
     atomic_init(&context->refs, 1);
     context->server = settings->server;
     context->any_host = settings->any_host;
+    context->expiry = (struct tls_expiry){INT64_MAX, INT64_MAX};
     context->socket = tls_socket_method();
     context->ssl = SSL_CTX_new(settings->server ? TLS_server_method() : TLS_client_method());
     if (context->socket != NULL && context->ssl != NULL) {
@@ -260,9 +305,11 @@ enum pst_status tls_context_new(const struct tls_settings *settings, struct tls_
     if (status == PST_OK)
         status = set_cipher_suites(context->ssl, settings->cipher_suites, reason);
     if (status == PST_OK)
-        status = use_keys(context->ssl, settings, reason);
+        status = use_keys(context, settings, reason);
     if (status == PST_OK)
         status = use_trust(context->ssl, settings, reason);
+    if (status == PST_OK && settings->crl_location != NULL && settings->crl_location[0] != '\0')
+        status = tls_use_crls(context, settings->crl_location, reason);
     ERR_clear_error();
     if (status != PST_OK) {
         tls_context_unref(context);
@@ -276,6 +323,11 @@ struct tls_context *tls_context_ref(struct tls_context *context)
 {
     atomic_fetch_add_explicit(&context->refs, 1, memory_order_relaxed);
     return context;
+}
+
+struct tls_expiry tls_context_expiry(const struct tls_context *context)
+{
+    return context->expiry;
 }
 
 X509 *tls_context_certificate(const struct tls_context *context)
@@ -294,6 +346,9 @@ enum pst_status tls_context_trusts(const struct tls_context *context, const stru
     SSL_CTX_get0_chain_certs(other->ssl, &chain);
     if (check != NULL && X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(context->ssl),
                                              SSL_CTX_get0_certificate(other->ssl), chain) == 1) {
+        /* a revoked certificate must be replaceable */
+        X509_VERIFY_PARAM_clear_flags(X509_STORE_CTX_get0_param(check),
+                                      X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
         status = X509_verify_cert(check) == 1 ? PST_OK : PST_DENIED;
         if (status != PST_OK)
             tls_explain_refusal(&side, check, reason);
@@ -320,6 +375,7 @@ void tls_context_unref(struct tls_context *context)
     if (context == NULL || atomic_fetch_sub_explicit(&context->refs, 1, memory_order_acq_rel) > 1)
         return;
     SSL_CTX_free(context->ssl);
+    tls_items_free(&context->keys);
     BIO_meth_free(context->socket);
     free(context);
 }

@@ -24,7 +24,9 @@ struct tls_settings {
     struct tls_store keys;  /* a server must have one */
     struct tls_store trust; /* without one a client trusts what the system trusts */
     enum tls_client_auth client_auth;
-    const char *protocols;     /* ssl.enabled.protocols; "": what the library enables */
+    const char
+        *crl_location;     /* a file of CRLs, which must have one from the issuer of the peer's certificate */
+    const char *protocols; /* ssl.enabled.protocols; "": what the library enables */
     const char *cipher_suites; /* ssl.cipher.suites, by IANA's names or OpenSSL's; "": as above */
     bool any_host;             /* of a client: the certificate may be for another host */
     bool any_certificate;      /* of a client: nothing is verified */
@@ -44,11 +46,19 @@ void tls_context_unref(struct tls_context *context); /* NULL is fine */
  * transport fails. */
 struct transport transport_tls(struct tls_context *context, int fd, const char *host);
 
-/* Its own certificate, OpenSSL's X509; NULL: a client without one.  Valid as long as the context. */
+/* Seconds since 1970; INT64_MAX: never. */
+struct tls_expiry {
+    int64_t certificate_s; /* the earliest notAfter in the chains of its own keys */
+    int64_t crl_s;         /* the earliest nextUpdate of its CRLs */
+};
+struct tls_expiry tls_context_expiry(const struct tls_context *context);
+
+/* The certificate of its first key, OpenSSL's X509; NULL: a client without one.  Valid as long as the
+ * context. */
 struct x509_st *tls_context_certificate(const struct tls_context *context);
 
-/* Would its trust store take the other's certificate?  PST_DENIED: no, `reason` says why; PST_NOMEM.  Blocks
- * for some milliseconds. */
+/* Would its trust store take the other's certificate, CRLs aside?  PST_DENIED: no, `reason` says why;
+ * PST_NOMEM.  Blocks for some milliseconds. */
 MUST_CHECK enum pst_status tls_context_trusts(const struct tls_context *context,
                                               const struct tls_context *other, struct buf *reason);
 

@@ -13,7 +13,25 @@ struct tls_context {
     BIO_METHOD *socket; /* how its connections use their sockets */
     bool server;
     bool any_host;
+    struct tls_items keys; /* its own */
+    struct tls_expiry expiry;
 };
+
+/* Seconds since 1970; 0: the time cannot be read. */
+int64_t tls_time_s(const ASN1_TIME *time);
+
+/* ---- tls_choice.c ---- */
+
+/* For SSL_CTX_set_cert_cb, with a struct tls_items of several keys. */
+int tls_choose_key(SSL *ssl, void *keys);
+
+/* ---- tls_crl.c ---- */
+
+/* Makes the context check certificates against the CRLs in the file. */
+MUST_CHECK enum pst_status tls_use_crls(struct tls_context *context, const char *path, struct buf *reason);
+/* A verify callback.  A peer's certificate needs a CRL of its issuer; a CA's is checked where there is one.
+ */
+int tls_excuse_crl(int fine, X509_STORE_CTX *check);
 
 /* ---- tls_transport.c ---- */
 

@@ -120,6 +120,12 @@ static enum pst_status take_key(BIO *from, const char *password, struct tls_item
         return PST_INVALID;
     }
     ret->key = PEM_read_bio_PrivateKey(from, NULL, give_password, &given);
+    if (ret->key == NULL && given.wanted && BIO_reset(from) == 1) { /* perhaps it has an old cipher */
+        X509_SIG *sealed = PEM_read_bio_PKCS8(from, NULL, give_password, &given);
+
+        ret->key = sealed == NULL ? NULL : tls_pkcs8_decrypt(sealed, password);
+        X509_SIG_free(sealed);
+    }
     if (ret->key != NULL)
         return PST_OK;
     if (given.wanted)
@@ -153,7 +159,7 @@ static enum pst_status take_block(const struct pem_block *block, const char *pas
         from = BIO_new_mem_buf(lines.at, (int)lines.length);
     if (from != NULL)
         status = is_key ? take_key(from, password, ret, reason)
-                        : tls_items_add(ret, PEM_read_bio_X509(from, NULL, NULL, NULL), reason);
+                        : tls_items_add(ret, PEM_read_bio_X509_AUX(from, NULL, NULL, NULL), reason);
     BIO_free(from);
     if (lines.at != NULL)
         OPENSSL_cleanse(lines.at, lines.capacity);

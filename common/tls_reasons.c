@@ -112,6 +112,18 @@ void tls_explain_refusal(const struct tls_side *side, X509_STORE_CTX *store, str
         tls_name_append(X509_get_issuer_name(certificate), to);
         buf_append_text(to, ", which is not in the trust store (ssl.truststore.location)");
         break;
+    case X509_V_ERR_CERT_REVOKED:
+        buf_append_text(to, "has been revoked (ssl.crl.location)");
+        break;
+    case X509_V_ERR_UNABLE_TO_GET_CRL:
+        buf_append_text(to, "cannot be checked: ssl.crl.location has no CRL from ");
+        tls_name_append(X509_get_issuer_name(certificate), to);
+        break;
+    case X509_V_ERR_CRL_HAS_EXPIRED:
+        buf_append_text(to,
+                        "cannot be checked: the CRL in ssl.crl.location has expired; get a new one from ");
+        tls_name_append(X509_get_issuer_name(certificate), to);
+        break;
     case X509_V_ERR_INVALID_PURPOSE:
         buf_printf(to, "may not be used by a %s (extended key usage)", side->server ? "client" : "server");
         break;

@@ -1,6 +1,7 @@
 #include "common/tls_store.h"
 
 #include "common/file_ops.h"
+#include "common/jks.h"
 #include "common/tls_store_internal.h"
 
 #include <openssl/err.h>
@@ -55,14 +56,14 @@ bool tls_store_is_set(const struct tls_store *store)
 
 static enum pst_status check_store_type(const struct tls_store *store, struct buf *reason)
 {
-    static const char *const types[] = {"JKS", "PKCS12", "PEM"};
+    static const char *const types[] = {"JKS", "JCEKS", "PKCS12", "PEM"};
 
     if (!is_set(store->type))
         return PST_OK;
     for (size_t i = 0; i < sizeof types / sizeof *types; i++)
         if (strcasecmp(store->type, types[i]) == 0)
             return PST_OK;
-    buf_printf(reason, "the store type %s is unknown: take JKS, PKCS12 or PEM", store->type);
+    buf_printf(reason, "the store type %s is unknown: take JKS, JCEKS, PKCS12 or PEM", store->type);
     return PST_INVALID;
 }
 
@@ -75,7 +76,9 @@ static enum pst_status read_content(struct str content, const struct tls_store *
         password = NULL;
     if (memmem(content.at, content.length, "-----BEGIN ", strlen("-----BEGIN ")) != NULL)
         return tls_pem_read(content, password, ret, reason);
-    return tls_binary_read(content, or_empty(store->password), password, ret, reason);
+    if (jks_is_one(content))
+        return tls_jks_read(content, or_empty(store->password), password, ret, reason);
+    return tls_pkcs12_read(content, or_empty(store->password), password, ret, reason);
 }
 
 static enum pst_status read_store_file(const struct tls_store *store, const struct store_kind *kind,
@@ -146,12 +149,47 @@ enum pst_status tls_items_add(struct tls_items *items, X509 *certificate, struct
     return status;
 }
 
+enum pst_status tls_refuse_password(const char *store_password, struct buf *reason)
+{
+    buf_append_text(reason, store_password[0] == 0 ? "needs a password: none is set"
+                                                   : "is not opened by the password, or damaged");
+    return PST_DENIED;
+}
+
 /* ---- key stores ---- */
+
+enum pst_status tls_refuse_key_password(struct buf *reason)
+{
+    buf_append_text(reason, "holds a private key that the password does not open: see ssl.key.password");
+    return PST_DENIED;
+}
+
+enum pst_status tls_items_add_key(struct tls_items *items, EVP_PKEY *key, struct buf *reason)
+{
+    unsigned count = 1;
+
+    for (; items->next != NULL; items = items->next)
+        count++;
+    if (count == TLS_KEYS_MAX) {
+        buf_printf(reason, "holds more than %u private keys", TLS_KEYS_MAX);
+        EVP_PKEY_free(key);
+        return PST_FULL;
+    }
+    if (items->key != NULL)
+        items = items->next = calloc(1, sizeof *items);
+    if (items == NULL) {
+        EVP_PKEY_free(key);
+        return PST_NOMEM;
+    }
+    items->key = key;
+    return PST_OK;
+}
 
 static X509 *take_matching(struct stack_st_X509 *from, const EVP_PKEY *key)
 {
     for (int i = 0; i < sk_X509_num(from); i++)
-        if (EVP_PKEY_eq(X509_get0_pubkey(sk_X509_value(from, i)), key) == 1)
+        if (X509_get0_pubkey(sk_X509_value(from, i)) != NULL &&
+            EVP_PKEY_eq(X509_get0_pubkey(sk_X509_value(from, i)), key) == 1)
             return sk_X509_delete(from, i);
     return NULL;
 }
@@ -166,32 +204,49 @@ X509 *tls_take_issuer(struct stack_st_X509 *from, X509 *of)
     return NULL;
 }
 
-/* The key's certificate and those that lead from it to the root; others are left out. */
+/* The key's certificate and those that lead from it to the root; empty: the key has none.  NULL: out of
+ * memory. */
+static struct stack_st_X509 *chain_of_key(const struct stack_st_X509 *all, const EVP_PKEY *key)
+{
+    struct stack_st_X509 *left = sk_X509_dup(all);
+    struct stack_st_X509 *chain = left == NULL ? NULL : sk_X509_new_reserve(NULL, sk_X509_num(all));
+
+    for (X509 *at = take_matching(left, key); chain != NULL && at != NULL; at = tls_take_issuer(left, at)) {
+        X509_up_ref(at);
+        sk_X509_push(chain, at);
+    }
+    sk_X509_free(left);
+    return chain;
+}
+
+/* Gives each key its chain, and removes the keys that have none. */
 static enum pst_status arrange(struct tls_items *items, struct buf *reason)
 {
-    struct stack_st_X509 *chain = sk_X509_new_null();
-    X509 *next = take_matching(items->certificates, items->key);
-    enum pst_status status = chain == NULL ? PST_NOMEM : PST_OK;
+    struct tls_items read = *items, *last = items;
+    enum pst_status status = PST_OK;
 
-    if (next == NULL) {
-        buf_append_text(reason, "holds a private key that belongs to none of its certificates");
-        status = PST_INVALID;
-    }
-    while (status == PST_OK && next != NULL) {
-        if (sk_X509_push(chain, next) == 0) {
-            status = PST_NOMEM;
-            break;
+    *items = (struct tls_items){0};
+    for (struct tls_items *at = &read; at != NULL && status == PST_OK; at = at->next) {
+        struct stack_st_X509 *chain = chain_of_key(read.certificates, at->key);
+
+        status = chain == NULL ? PST_NOMEM : PST_OK;
+        if (sk_X509_num(chain) > 0) {
+            status = tls_items_add_key(items, at->key, reason);
+            at->key = NULL;
         }
-        next = tls_take_issuer(items->certificates, next);
+        if (status != PST_OK || sk_X509_num(chain) == 0) {
+            sk_X509_pop_free(chain, X509_free);
+            continue;
+        }
+        last = last->next == NULL ? last : last->next;
+        last->certificates = chain;
     }
-    if (status != PST_OK) {
-        X509_free(next);
-        sk_X509_pop_free(chain, X509_free);
-        return status;
+    tls_items_free(&read);
+    if (status == PST_OK && items->key == NULL) {
+        buf_append_text(reason, "holds a private key that belongs to none of its certificates");
+        return PST_INVALID;
     }
-    sk_X509_pop_free(items->certificates, X509_free);
-    items->certificates = chain;
-    return PST_OK;
+    return status;
 }
 
 /* ---- */
@@ -238,9 +293,19 @@ enum pst_status tls_trust_read(const struct tls_store *store, struct tls_items *
     return end_reading(status, start, ret, reason);
 }
 
+void tls_items_drop_keys(struct tls_items *items)
+{
+    if (items->next != NULL)
+        tls_items_free(items->next);
+    free(items->next);
+    EVP_PKEY_free(items->key);
+    items->next = NULL;
+    items->key = NULL;
+}
+
 void tls_items_free(struct tls_items *items)
 {
-    EVP_PKEY_free(items->key);
+    tls_items_drop_keys(items);
     sk_X509_pop_free(items->certificates, X509_free);
     *items = (struct tls_items){0};
 }

@@ -93,6 +93,7 @@ int tls_on_verify(int fine, X509_STORE_CTX *store)
     struct tls_stream *stream = SSL_get_app_data(ssl);
     struct buf text;
 
+    fine = tls_excuse_crl(fine, store);
     if (fine || stream == NULL)
         return fine;
     buf_init(&text, TROUBLE_TEXT_MAX);

@@ -411,6 +411,8 @@ static void settings_that_cannot_work_are_refused(void **state)
         {{.protocols = "TLSv1.2,TLS"}, "TLS is unknown: take TLSv1.2,TLSv1.3"},
         {{.protocols = "TLSv1.1,SSLv3"}, "no longer safe"},
         {{.cipher_suites = "TLS_AES_256_GCM_SHA384,TLS_SMALL"}, "TLS_SMALL is unknown"},
+        {{.cipher_suites = "SSL_RSA_WITH_RC4_128_MD5"}, "OpenSSL has none of them"},
+        {{.crl_location = "tests/vectors/tls/rsa-ca.pem"}, "holds no CRL"},
         {{.trust.location = "/nowhere"}, "ssl.truststore.location: /nowhere cannot be read"},
     };
 

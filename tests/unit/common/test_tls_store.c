@@ -81,6 +81,12 @@ static void key_stores_of_every_kind_are_read(void **state)
          "CN=EC broker,O=Example",
          2},
         {.store = {"PKCS12", VECTORS "ec-key-old.p12", STORE_SECRET}, "CN=EC broker,O=Example", 2},
+        {.store = {"PKCS12", VECTORS "two-keys.p12", STORE_SECRET, .key_password = "key-secret"},
+         "CN=EC broker,O=Example",
+         2},
+        {.store = {"JCEKS", VECTORS "two-keys.jceks", STORE_SECRET, .key_password = "key-secret"},
+         "CN=EC broker,O=Example",
+         2},
         {.store = {"PEM", VECTORS "ec-key.pem"}, "CN=EC broker,O=Example", 2},
         {.store = {"pem", VECTORS "ec-key.pem", STORE_SECRET}, "CN=EC broker,O=Example", 2},
     };
@@ -99,6 +105,8 @@ static void what_is_wrong_with_a_key_store_is_said(void **state)
         {.store = {"JKS", VECTORS "ec-key.p12", .password = "other"},
          .complaint = "is not opened by the password"},
         {.store = {"JKS", VECTORS "ec-key.p12"}, .complaint = "needs a password: none is set"},
+        {.store = {"PKCS12", VECTORS "two-keys.p12", STORE_SECRET}, .complaint = "see ssl.key.password"},
+        {.store = {"JCEKS", VECTORS "two-keys.jceks", STORE_SECRET}, .complaint = "see ssl.key.password"},
         {.store = {"JKS", VECTORS "make.sh"}, .complaint = "is neither PEM nor PKCS12 nor JKS"},
         {.store = {"JKS", VECTORS "nowhere"},
          .complaint = "ssl.keystore.location: " VECTORS "nowhere cannot be read: not found"},
@@ -132,6 +140,7 @@ static void trust_stores_of_every_kind_are_read(void **state)
         /* the CA in a key's chain is not trusted; only ec-key.jks also has it as a trusted entry */
         {.store = {"JKS", VECTORS "ec-key.jks", STORE_SECRET}, "CN=EC CA,O=Example", 2},
         {.store = {"PKCS12", VECTORS "ec-key.p12", STORE_SECRET}, "CN=EC broker,O=Example", 1},
+        {.store = {"PKCS12", VECTORS "two-keys.p12", STORE_SECRET}, "CN=EC broker,O=Example", 2},
         {.store = {"PEM", VECTORS "rsa-ca.pem"}, "CN=RSA CA,O=Example", 1},
         {.store = {"PEM", VECTORS "ec-key.pem"}, "CN=EC broker,O=Example", 2}, /* the key is passed over */
         {.store = {"JKS", VECTORS "rsa-key.jks", STORE_SECRET}, "CN=RSA CA,O=Example", 2},
@@ -163,14 +172,15 @@ static void keys_are_read_in_every_form_that_openssl_writes(void **state)
 {
     static const char *const ec[][2] = {{"ec-sec1.pem", ""},
                                         {"ec-pkcs8-encrypted.pem", "key-secret"},
-                                        {"ec-pkcs8-encrypted-old.pem", "key-secret"}};
+                                        {"ec-pkcs8-encrypted-old.pem", "key-secret"},
+                                        {"ec-pkcs8-encrypted-des.pem", "key-secret"}};
     static const char *const rsa[][2] = {{"rsa-pkcs1.pem", ""}, {"rsa-pkcs1-encrypted.pem", "key-secret"}};
     char *ec_chain = vector("ec-key.pem"), *rsa_chain = vector("rsa-ca.pem");
 
     (void)state;
     memset(strstr(ec_chain, "PRIVATE KEY"), 'x', 7); /* leaves the certificates */
     memset(strstr(ec_chain, "END PRIVATE KEY") + 4, 'x', 7);
-    for (size_t i = 0; i < 3; i++) {
+    for (size_t i = 0; i < sizeof ec / sizeof *ec; i++) {
         char *key = vector(ec[i][0]);
 
         expect_keys_text(key, ec_chain, ec[i][1], "CN=EC broker,O=Example");

@@ -5,7 +5,7 @@ set -eu
 cd "$(dirname "$0")"
 work=$(mktemp -d)
 trap 'rm -r "$work"' EXIT
-rm -f ./*.jks ./*.p12 ./*.pem
+rm -f ./*.jks ./*.jceks ./*.p12 ./*.pem
 
 # keytool's own words are of no use, its errors are
 tool() {
@@ -44,6 +44,14 @@ tool -importkeystore $p12 -destkeystore ec-key.p12
 # shellcheck disable=SC2086
 tool -J-Dkeystore.pkcs12.legacy -importkeystore $p12 -destkeystore ec-key-old.p12
 
+# JCEKS with two keys; PKCS12 with a password of its own for the key, which keytool cannot write
+for name in ec rsa; do
+    # shellcheck disable=SC2086
+    tool -importkeystore -srckeystore $name-key.jks -srcstorepass store-secret -srckeypass key-secret -srcalias broker \
+        -destalias $name -deststoretype JCEKS -deststorepass store-secret -destkeypass key-secret -destkeystore two-keys.jceks
+done
+java KeyPassword.java
+
 # trust stores
 for type in JKS PKCS12; do
     for name in ec rsa; do
@@ -64,5 +72,7 @@ openssl rsa -in "$work/rsa.pem" -traditional -out rsa-pkcs1.pem 2>/dev/null
 openssl rsa -in "$work/rsa.pem" -traditional -aes128 -passout pass:key-secret -out rsa-pkcs1-encrypted.pem 2>/dev/null
 openssl pkcs8 -topk8 -in "$work/ec-pkcs8.pem" -passout pass:key-secret -out ec-pkcs8-encrypted.pem
 openssl pkcs8 -topk8 -v1 PBE-SHA1-3DES -in "$work/ec-pkcs8.pem" -passout pass:key-secret -out ec-pkcs8-encrypted-old.pem
+openssl pkcs8 -topk8 -v1 PBE-MD5-DES -provider legacy -provider default -in "$work/ec-pkcs8.pem" -passout pass:key-secret \
+    -out ec-pkcs8-encrypted-des.pem
 cp "$work/rsa-ca.pem" rsa-ca.pem
-chmod 644 ./*.pem ./*.p12 ./*.jks
+chmod 644 ./*.pem ./*.p12 ./*.jks ./*.jceks
