@@ -227,7 +227,8 @@ static enum pst_status start_parts(struct broker *broker, struct buf *messages)
     if (status == PST_OK)
         status = make_security(broker, messages);
     if (status == PST_OK)
-        status = cluster_open(&broker->cluster, broker->options, broker->log_env.clock, messages);
+        status = cluster_open(&broker->cluster, broker->options, broker->api.certificates,
+                              broker->log_env.clock, messages);
     if (status == PST_OK && broker->cluster.peers == NULL) /* clients have nobody else: they wait for us */
         status = network_listen(&broker->network, messages);
     if (status == PST_OK)

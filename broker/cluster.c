@@ -3,6 +3,7 @@
 #include "broker/cluster_options.h"
 #include "broker/listeners.h"
 #include "broker/metadata/metadata.h"
+#include "broker/security/certificates.h"
 #include "common/logger.h"
 
 #include <inttypes.h>
@@ -83,9 +84,11 @@ static void want_isr_change(void *arg, struct partition *partition)
 /* ---- life ---- */
 
 enum pst_status cluster_open(struct cluster *cluster, const struct broker_options *options,
-                             const struct clock *clock, struct buf *messages)
+                             struct certificates *certificates, const struct clock *clock,
+                             struct buf *messages)
 {
-    struct peers_settings settings = {.clock = clock, .options = options};
+    struct peers_settings settings = {.clock = clock, .options = options, .certificates = certificates};
+    enum pst_status status;
 
     if (options_is_set(options, options_find("penstock.peer.fencing.enable")))
         LOG_WARN("options.ignored",
@@ -98,7 +101,8 @@ enum pst_status cluster_open(struct cluster *cluster, const struct broker_option
         return PST_OK;
     pthread_rwlock_init(&cluster->lock, NULL);
     copy_limits_init(&cluster->limits, clock, options);
-    return peers_start(&settings, &cluster->peers, messages);
+    status = certificates_add_peers(certificates, options, messages);
+    return status == PST_OK ? peers_start(&settings, &cluster->peers, messages) : status;
 }
 
 bool cluster_find_id(void *arg, char *ret, size_t size)

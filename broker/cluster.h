@@ -14,6 +14,8 @@
 
 #include <pthread.h>
 
+struct certificates;
+
 struct known_broker {
     int32_t id;
     struct replica_broker state;
@@ -36,7 +38,8 @@ struct cluster {
 /* Connects nowhere yet; does nothing where the options name no controllers.  `messages` is used until the
  * start has ended.  PST_INVALID: a setting, which a message names; PST_NOMEM, PST_IO. */
 MUST_CHECK enum pst_status cluster_open(struct cluster *cluster, const struct broker_options *options,
-                                        const struct clock *clock, struct buf *messages);
+                                        struct certificates *certificates, const struct clock *clock,
+                                        struct buf *messages);
 /* For log_manager_settings.find_cluster_id: asks the controllers, up to a minute.  Any thread. */
 bool cluster_find_id(void *arg, char *ret, size_t size);
 /* Due with the first image that knows this broker, before there are partitions.  PST_NOMEM. */

@@ -276,17 +276,36 @@ static enum pst_status check_working(const struct broker_options *options, struc
     return status;
 }
 
-enum pst_status options_check_stores(const struct broker_options *options, struct buf *messages)
+static enum pst_status check_certificates(const struct broker_options *options,
+                                          const struct listener_addresses *listeners, bool with_peers,
+                                          struct buf *messages)
 {
     struct certificates *certificates = NULL;
+    enum pst_status status = certificates_new(options, listeners, &certificates, messages);
+
+    if (status == PST_OK && with_peers)
+        status = certificates_add_peers(certificates, options, messages);
+    if (status == PST_OK)
+        status = certificates_check_expiry(certificates, messages);
+    certificates_free(certificates);
+    return status;
+}
+
+enum pst_status options_check_stores(const struct broker_options *options, struct buf *messages)
+{
     struct listener_addresses listeners;
     struct listener_addresses advertised;
     enum pst_status status = listeners_check(options, &listeners, &advertised, messages);
 
     if (status == PST_OK)
-        status = certificates_new(options, &listeners, &certificates, messages);
-    certificates_free(certificates);
-    return status;
+        status = check_certificates(options, &listeners, options_join_cluster(options), messages);
+    if (status != PST_OK || options->http_listener[0] == '\0')
+        return status;
+    status = options_http_listener(options, &listeners, messages);
+    if (status != PST_OK || strcmp(listeners.at[0].name, "HTTPS") != 0)
+        return status;
+    listeners.at[0].protocol = LISTENER_SSL;
+    return check_certificates(options, &listeners, false, messages);
 }
 
 enum pst_status options_check(const struct broker_options *options, struct buf *messages)

@@ -1,6 +1,9 @@
+#include "broker/admin/admin.h"
 #include "broker/admin/http_internal.h"
 #include "broker/admin/http_quota.h"
 #include "broker/admin/metric_text.h"
+#include "broker/admin/metrics_tls.h"
+#include "broker/api/api_env.h"
 #include "common/clock.h"
 #include "common/compress.h"
 #include "common/json.h"
@@ -220,6 +223,7 @@ void http_write_metrics(struct http_call *call)
     http_times_write(&server->times, &call->answer);
     metric_single(&call->answer, "penstock_http_searches", "gauge", "Searches through records, by HTTP.",
                   server->pools[HTTP_ON_SEARCHER].requests + server->pools[HTTP_ON_FOLLOWER].requests);
+    metrics_write_tls(call->admin->api->certificates, server->certificates, &call->answer);
 }
 
 void http_header(struct http_call *call, const char *name, const char *value)

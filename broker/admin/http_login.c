@@ -32,7 +32,7 @@ static enum pst_status client_auth_of(const struct broker_options *options,
     *ret = TLS_CLIENT_AUTH_NONE;
     if (listener == NULL || (listener->protocol != LISTENER_SSL && listener->protocol != LISTENER_SASL_SSL))
         return PST_OK;
-    status = listener_tls_read(options, listener, &tls, reason);
+    status = listener_tls_read(options, listener, true, &tls, reason);
     if (status != PST_OK)
         return status;
     *ret = tls.settings.client_auth;

@@ -2,25 +2,23 @@
 #include "broker/listener_options.h"
 #include "broker/listeners.h"
 #include "broker/peers/peers_internal.h"
+#include "broker/security/certificates.h"
+#include "broker/security/listener_tls.h"
+#include "common/bug.h"
 #include "common/jaas.h"
 
 #include <stdio.h>
 
 #define JAAS_ARENA_BYTES (64u * 1024u)
 
-/* Keys and certificates are those of our own listener of that name.  *ret_tls is kept, to see changes. */
-static enum pst_status open_peer_tls(const struct broker_options *options,
-                                     const struct listener_address *listener, struct listener_tls *tls,
-                                     struct tls_context **ret, struct buf *messages)
+static struct tls_context *context_for_brokers(void *certificates)
 {
-    enum pst_status status = listener_tls_read(options, listener, tls, messages);
+    return certificates_context(certificates, CERTIFICATES_TO_BROKERS);
+}
 
-    if (status != PST_OK)
-        return status;
-    tls->settings.server = false;
-    tls->settings.any_host =
-        listener_option(options, listener->name, NULL, "ssl.endpoint.identification.algorithm")[0] == '\0';
-    return tls_context_new(&tls->settings, ret, messages);
+static struct tls_context *context_for_controllers(void *certificates)
+{
+    return certificates_context(certificates, CERTIFICATES_TO_CONTROLLERS);
 }
 
 static enum pst_status refuse_account(const struct listener_address *listener, const char *mechanism,
@@ -64,44 +62,30 @@ static enum pst_status open_peer_account(const struct broker_options *options,
     return status;
 }
 
-/* The listener whose name decides.  PST_INVALID, with the reason appended. */
-static enum pst_status find_peer_listener(const struct broker_options *options, enum peer_kind kind,
-                                          struct listener_address *ret, struct buf *messages)
-{
-    struct str names = str_of(options->controller_listener_names);
-    struct str name = str_of(listeners_inter_broker_name(options));
-
-    *ret = (struct listener_address){0};
-    if (kind == PEER_CONTROLLER)
-        (void)str_next_item(&names, &name);
-    snprintf(ret->name, sizeof ret->name, "%.*s", STR_FORMAT(name));
-    return listeners_find_protocol(options, ret->name, &ret->protocol, messages);
-}
-
 enum pst_status peers_open_access(struct peers *peers, enum peer_kind kind, struct buf *messages)
 {
     const struct broker_options *options = peers->options;
-    struct peers_access *access = &peers->access[kind];
+    struct link_settings *link = &peers->env[kind].settings;
     const char *key = kind == PEER_CONTROLLER ? "sasl.mechanism.controller.protocol"
                                               : "sasl.mechanism.inter.broker.protocol";
     const char *mechanism = kind == PEER_CONTROLLER ? options->sasl_mechanism_controller_protocol
                                                     : options->sasl_mechanism_inter_broker_protocol;
     struct listener_address listener;
-    enum pst_status status = find_peer_listener(options, kind, &listener, messages);
+    enum pst_status status = listener_of_peers(options, kind == PEER_CONTROLLER, &listener, messages);
 
-    if (status == PST_OK && (listener.protocol == LISTENER_SSL || listener.protocol == LISTENER_SASL_SSL))
-        status = open_peer_tls(options, &listener, &access->tls, &access->link->tls, messages);
+    if (status == PST_OK && (listener.protocol == LISTENER_SSL || listener.protocol == LISTENER_SASL_SSL)) {
+        BUG_ON(peers->certificates == NULL);
+        link->current_tls = kind == PEER_CONTROLLER ? context_for_controllers : context_for_brokers;
+        link->current_tls_arg = peers->certificates;
+    }
     if (status == PST_OK &&
         (listener.protocol == LISTENER_SASL_PLAINTEXT || listener.protocol == LISTENER_SASL_SSL))
-        status = open_peer_account(options, &listener, key, mechanism, &access->link->account, messages);
+        status = open_peer_account(options, &listener, key, mechanism, &link->account, messages);
     return status;
 }
 
 void peers_close_access(struct peers *peers)
 {
-    for (unsigned kind = 0; kind < PEER_KINDS; kind++) {
-        tls_context_unref(peers->access[kind].link->tls);
-        account_unref(peers->access[kind].link->account);
-        listener_tls_free(&peers->access[kind].tls);
-    }
+    for (unsigned kind = 0; kind < PEER_KINDS; kind++)
+        account_unref(peers->env[kind].settings.account);
 }

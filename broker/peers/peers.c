@@ -198,11 +198,6 @@ static void init_env(struct peers *peers, enum peer_kind kind)
                                             .on_up = ignore_channel_up};
 }
 
-static void begin_peers(void *arg)
-{
-    peers_renew_access(arg);
-}
-
 enum pst_status peers_start(const struct peers_settings *settings, struct peers **ret, struct buf *messages)
 {
     struct peers *peers = calloc(1, sizeof *peers);
@@ -212,14 +207,13 @@ enum pst_status peers_start(const struct peers_settings *settings, struct peers 
         return PST_NOMEM;
     peers->reactor = (struct reactor){.clock = settings->clock, .thread_name = "peers", .epoll_fd = -1};
     peers->options = settings->options;
+    peers->certificates = settings->certificates;
     pthread_mutex_init(&peers->lock, NULL);
     snprintf(peers->client_id, sizeof peers->client_id, "penstock-%" PRId64, settings->options->node_id);
     list_init(&peers->lines);
     peers_controller_init(peers);
-    peers_renewal_init(peers);
     for (unsigned kind = 0; kind < PEER_KINDS; kind++) {
         init_env(peers, kind);
-        peers->access[kind].link = &peers->env[kind].settings;
         if (status == PST_OK)
             status = peers_open_access(peers, kind, messages);
     }
@@ -233,7 +227,6 @@ enum pst_status peers_start(const struct peers_settings *settings, struct peers 
         peers_free(peers);
         return status;
     }
-    reactor_run(&peers->reactor, begin_peers, peers);
     *ret = peers;
     return PST_OK;
 }
@@ -250,7 +243,6 @@ static void close_peers(void *arg)
     if (peers->closed)
         return;
     peers->closed = true;
-    peers_renewal_close(peers);
     peers_controller_close(peers);
     while (hashmap_next(peers->brokers, &cursor, &key, &broker))
         free_broker(broker, LINK_ERR_CLOSED, "closed");

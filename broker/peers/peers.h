@@ -9,11 +9,15 @@
 #include "client/link/exchange.h"
 #include "client/link/reactor.h"
 
+struct certificates;
 struct peers;
 
 struct peers_settings {
     const struct clock *clock;
     const struct broker_options *options; /* borrowed */
+    /* Borrowed until peers_stop, after certificates_add_peers; may be NULL where no node is reached by TLS.
+     */
+    struct certificates *certificates;
 };
 
 /* Connects nowhere yet.  PST_INVALID: a setting, which `messages` names; PST_NOMEM, PST_IO. */

@@ -3,7 +3,6 @@
 #define PENSTOCK_BROKER_PEERS_PEERS_INTERNAL_H
 
 #include "broker/peers/peers.h"
-#include "broker/security/listener_tls.h"
 #include "client/link/channel.h"
 #include "client/link/versions.h"
 #include "common/hashmap.h"
@@ -42,18 +41,10 @@ struct peers_controller {
     bool asks_versions;
 };
 
-/* How we get into the listeners of one kind of node. */
-struct peers_access {
-    struct link_settings *link;  /* has the context and the account in force */
-    struct listener_tls tls;     /* what the context was made from */
-    struct tls_renewal *renewal; /* under way */
-};
-
 struct peers {
     struct reactor reactor;
     struct channel_env env[PEER_KINDS];
-    struct peers_access access[PEER_KINDS];
-    struct timer renewal_timer;
+    struct certificates *certificates;
     char client_id[32];
     struct arena *arena; /* of the answer that is being looked at */
     struct list lines;   /* that are not closed */
@@ -84,13 +75,6 @@ struct peer_broker *peers_find_broker(const struct peers *peers, int32_t id); /*
 /* PST_INVALID and others: `messages` names the setting.  Thread: any, before the reactor runs. */
 MUST_CHECK enum pst_status peers_open_access(struct peers *peers, enum peer_kind kind, struct buf *messages);
 void peers_close_access(struct peers *peers);
-
-/* ---- renewal.c ---- */
-
-void peers_renewal_init(struct peers *peers);
-/* Looks whether files of keys and certificates have changed, and does so every minute from then on. */
-void peers_renew_access(struct peers *peers);
-void peers_renewal_close(struct peers *peers);
 
 /* ---- peer_line.c ---- */
 

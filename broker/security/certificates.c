@@ -1,5 +1,6 @@
 #include "broker/security/certificates.h"
 
+#include "broker/cluster_options.h"
 #include "broker/listener_options.h"
 #include "broker/security/listener_tls.h"
 #include "broker/security/principal_rules.h"
@@ -8,30 +9,33 @@
 #include "common/logger.h"
 #include "common/tls_name.h"
 
-#include <openssl/asn1.h>
+#include <inttypes.h>
 #include <pthread.h>
 #include <stdlib.h>
-#include <time.h>
 
-#define LOOK_INTERVAL_US INT64_C(10000000)
+#define LOOK_INTERVAL_US INT64_C(2000000)
 #define WARN_INTERVAL_US INT64_C(86400000000)
 #define WARN_DAYS        14
+#define DAY_S            86400
 #define REASON_BYTES_MAX 4096u
 #define SUBJECT_TEXT_MAX 1000u
+#define ENDPOINTS_MAX    (CERTIFICATES_TO_CONTROLLERS + 1)
 
-struct listener_certificates {
+/* A listener, or the connections to other nodes' listeners of its name. */
+struct tls_endpoint {
     struct listener_address address;
-    struct principal_rules *rules; /* NULL: the listener is not encrypted */
-    struct listener_tls tls;       /* what the context was made of; lock: renewing */
-    struct tls_context *context;   /* lock: current */
-    _Atomic bool was_used;         /* some client has seen the certificate */
+    bool outgoing;
+    bool between_brokers;
+    struct principal_rules *rules; /* of a listener */
+    struct listener_tls in_use;    /* what the context was made of; lock: renewing */
+    struct listener_tls last_seen; /* what the watch follows, even if it was refused; lock: renewing */
+    struct tls_context *context;   /* NULL: no TLS; written under both locks */
+    _Atomic bool was_used;         /* some peer has seen the certificate */
     int64_t warned_us;             /* lock: renewing */
 };
 
 struct certificates {
-    struct listener_certificates at[LISTENERS_MAX];
-    unsigned count;
-    int inter_broker;         /* the listener that other brokers use; -1: none */
+    struct tls_endpoint at[ENDPOINTS_MAX];
     pthread_mutex_t renewing; /* held while stores are read; before `current` */
     pthread_mutex_t current;  /* held for a moment */
     struct worker_job watch;
@@ -42,41 +46,73 @@ struct certificates {
 
 /* ---- what operators are told ---- */
 
-static int days_left(const X509 *certificate)
+static struct str reason_or_status(const struct buf *reason, enum pst_status status)
 {
-    int days = 0, seconds = 0;
-
-    if (ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(certificate)) != 1)
-        return -1;
-    return seconds < 0 ? days - 1 : days;
+    return reason->length > 0 ? buf_view(reason) : str_of(pst_status_text(status));
 }
 
-static void log_certificate(const struct listener_certificates *listener, const struct tls_context *context)
+/* Negative: the time has passed. */
+static int64_t days_until(int64_t end_s)
 {
-    const X509 *certificate = tls_context_certificate(context);
-    int days = days_left(certificate);
+    int64_t left_s = end_s - clock_wall_ms(&real_clock) / 1000;
+
+    return left_s < 0 ? -1 : left_s / DAY_S;
+}
+
+static const char *role_of(const struct tls_endpoint *endpoint)
+{
+    return endpoint->outgoing ? "client" : "server";
+}
+
+static void log_certificate(const struct tls_endpoint *endpoint, bool only_warnings)
+{
+    const X509 *certificate = tls_context_certificate(endpoint->context);
+    struct tls_expiry expiry = tls_context_expiry(endpoint->context);
+    int64_t days = days_until(expiry.certificate_s);
+    const char *name = endpoint->address.name;
     struct buf subject;
 
     buf_init(&subject, SUBJECT_TEXT_MAX);
-    tls_name_append(X509_get_subject_name(certificate), &subject);
+    if (certificate != NULL)
+        tls_name_append(X509_get_subject_name(certificate), &subject);
     if (days < 0)
         LOG_WARN("tls.certificate",
-                 "listener=%s subject=\"%.*s\" text=\"has expired: clients will refuse it\"",
-                 listener->address.name, STR_FORMAT(buf_view(&subject)));
+                 "listener=%s role=%s subject=\"%.*s\" text=\"has expired: peers will refuse it\"", name,
+                 role_of(endpoint), STR_FORMAT(buf_view(&subject)));
     else if (days < WARN_DAYS)
         LOG_WARN("tls.certificate",
-                 "listener=%s subject=\"%.*s\" days_left=%d text=\"put a new one into its place\"",
-                 listener->address.name, STR_FORMAT(buf_view(&subject)), days);
-    else
-        LOG_INFO("tls.certificate", "listener=%s subject=\"%.*s\" days_left=%d", listener->address.name,
-                 STR_FORMAT(buf_view(&subject)), days);
+                 "listener=%s role=%s subject=\"%.*s\" days_left=%" PRId64
+                 " text=\"put a new one into its place\"",
+                 name, role_of(endpoint), STR_FORMAT(buf_view(&subject)), days);
+    else if (!only_warnings && certificate == NULL)
+        LOG_INFO("tls.certificate", "listener=%s role=%s text=\"a trust store only\"", name,
+                 role_of(endpoint));
+    else if (!only_warnings)
+        LOG_INFO("tls.certificate", "listener=%s role=%s subject=\"%.*s\" days_left=%" PRId64, name,
+                 role_of(endpoint), STR_FORMAT(buf_view(&subject)), days);
+    if (days_until(expiry.crl_s) < 0)
+        LOG_WARN("tls.crl",
+                 "listener=%s role=%s text=\"a CRL has expired: certificates of its CA are refused\"", name,
+                 role_of(endpoint));
     buf_free(&subject);
 }
 
 /* ---- the start ---- */
 
-static enum pst_status read_rules(const struct broker_options *options,
-                                  struct listener_certificates *listener, struct buf *reason)
+/* Takes over the context.  Lock: renewing, or nobody else knows `certificates` yet. */
+static void set_context(struct certificates *certificates, struct tls_endpoint *endpoint,
+                        struct tls_context *context)
+{
+    struct tls_context *old = endpoint->context;
+
+    pthread_mutex_lock(&certificates->current);
+    endpoint->context = context;
+    pthread_mutex_unlock(&certificates->current);
+    tls_context_unref(old);
+}
+
+static enum pst_status read_rules(const struct broker_options *options, struct tls_endpoint *listener,
+                                  struct buf *reason)
 {
     const char *text = listener_option(options, listener->address.name, NULL, "ssl.principal.mapping.rules");
     size_t start = reason->length;
@@ -89,23 +125,33 @@ static enum pst_status read_rules(const struct broker_options *options,
     return status;
 }
 
-static enum pst_status start_listener(const struct broker_options *options,
-                                      struct listener_certificates *listener, struct buf *messages)
+static enum pst_status start_endpoint(struct certificates *certificates, const struct broker_options *options,
+                                      struct tls_endpoint *endpoint, struct buf *messages)
 {
-    struct buf reason;
+    struct tls_context *context = NULL;
     enum pst_status status;
+    struct buf reason;
 
+    if (endpoint->address.protocol != LISTENER_SSL && endpoint->address.protocol != LISTENER_SASL_SSL)
+        return PST_OK;
     buf_init(&reason, REASON_BYTES_MAX);
-    status = read_rules(options, listener, &reason);
+    status = endpoint->outgoing ? PST_OK : read_rules(options, endpoint, &reason);
     if (status == PST_OK)
-        status = listener_tls_read(options, &listener->address, &listener->tls, &reason);
+        status =
+            listener_tls_read(options, &endpoint->address, !endpoint->outgoing, &endpoint->in_use, &reason);
     if (status == PST_OK)
-        status = tls_context_new(&listener->tls.settings, &listener->context, &reason);
+        status = listener_tls_look(&endpoint->in_use, &reason);
     if (status == PST_OK)
-        log_certificate(listener, listener->context);
-    else
-        buf_printf(messages, "error: listener %s: %.*s\n", listener->address.name,
-                   STR_FORMAT(reason.length > 0 ? buf_view(&reason) : str_of(pst_status_text(status))));
+        status = listener_tls_copy(&endpoint->in_use, &endpoint->last_seen);
+    if (status == PST_OK)
+        status = tls_context_new(&endpoint->in_use.settings, &context, &reason);
+    if (status == PST_OK) {
+        set_context(certificates, endpoint, context);
+        log_certificate(endpoint, false);
+    } else {
+        buf_printf(messages, "error: listener %s: %.*s\n", endpoint->address.name,
+                   STR_FORMAT(reason_or_status(&reason, status)));
+    }
     buf_free(&reason);
     return status;
 }
@@ -115,20 +161,17 @@ enum pst_status certificates_new(const struct broker_options *options,
                                  struct buf *messages)
 {
     struct certificates *certificates = calloc(1, sizeof *certificates);
+    int inter_broker = options_join_cluster(options) ? listeners_find_inter_broker(options, listeners) : -1;
     enum pst_status status = PST_OK;
 
     if (certificates == NULL)
         return PST_NOMEM;
     pthread_mutex_init(&certificates->renewing, NULL);
     pthread_mutex_init(&certificates->current, NULL);
-    certificates->inter_broker = listeners_find_inter_broker(options, listeners);
-    certificates->count = listeners->count;
     for (unsigned i = 0; i < listeners->count && status == PST_OK; i++) {
-        enum listener_protocol protocol = listeners->at[i].protocol;
-
         certificates->at[i].address = listeners->at[i];
-        if (protocol == LISTENER_SSL || protocol == LISTENER_SASL_SSL)
-            status = start_listener(options, &certificates->at[i], messages);
+        certificates->at[i].between_brokers = inter_broker == (int)i;
+        status = start_endpoint(certificates, options, &certificates->at[i], messages);
     }
     if (status != PST_OK) {
         certificates_free(certificates);
@@ -138,17 +181,37 @@ enum pst_status certificates_new(const struct broker_options *options,
     return PST_OK;
 }
 
+enum pst_status certificates_add_peers(struct certificates *certificates,
+                                       const struct broker_options *options, struct buf *messages)
+{
+    enum pst_status status = PST_OK;
+
+    pthread_mutex_lock(&certificates->renewing);
+    for (unsigned i = CERTIFICATES_TO_BROKERS; i < ENDPOINTS_MAX && status == PST_OK; i++) {
+        struct tls_endpoint *endpoint = &certificates->at[i];
+
+        BUG_ON(endpoint->outgoing);
+        endpoint->outgoing = true;
+        endpoint->between_brokers = i == CERTIFICATES_TO_BROKERS;
+        status = listener_of_peers(options, i == CERTIFICATES_TO_CONTROLLERS, &endpoint->address, messages);
+        if (status == PST_OK)
+            status = start_endpoint(certificates, options, endpoint, messages);
+    }
+    pthread_mutex_unlock(&certificates->renewing);
+    return status;
+}
+
 void certificates_free(struct certificates *certificates)
 {
     if (certificates == NULL)
         return;
-    for (unsigned i = 0; i < certificates->count; i++) {
-        struct listener_certificates *listener = &certificates->at[i];
+    for (unsigned i = 0; i < ENDPOINTS_MAX; i++) {
+        struct tls_endpoint *endpoint = &certificates->at[i];
 
-        if (listener->rules != NULL)
-            listener_tls_free(&listener->tls);
-        principal_rules_free(listener->rules);
-        tls_context_unref(listener->context);
+        listener_tls_free(&endpoint->in_use);
+        listener_tls_free(&endpoint->last_seen);
+        principal_rules_free(endpoint->rules);
+        tls_context_unref(endpoint->context);
     }
     pthread_mutex_destroy(&certificates->renewing);
     pthread_mutex_destroy(&certificates->current);
@@ -157,18 +220,20 @@ void certificates_free(struct certificates *certificates)
 
 /* ---- for connections ---- */
 
-struct tls_context *certificates_context(struct certificates *certificates, unsigned listener)
+static struct tls_context *get_context(struct certificates *certificates, const struct tls_endpoint *endpoint)
 {
-    struct listener_certificates *of = &certificates->at[listener];
-    struct tls_context *context = NULL;
+    struct tls_context *context;
 
-    if (of->rules == NULL)
-        return NULL;
-    of->was_used = true;
     pthread_mutex_lock(&certificates->current);
-    context = tls_context_ref(of->context);
+    context = endpoint->context == NULL ? NULL : tls_context_ref(endpoint->context);
     pthread_mutex_unlock(&certificates->current);
     return context;
+}
+
+struct tls_context *certificates_context(struct certificates *certificates, unsigned listener)
+{
+    certificates->at[listener].was_used = true;
+    return get_context(certificates, &certificates->at[listener]);
 }
 
 enum pst_status certificates_user(const struct certificates *certificates, unsigned listener,
@@ -176,6 +241,53 @@ enum pst_status certificates_user(const struct certificates *certificates, unsig
 {
     BUG_ON(certificates->at[listener].rules == NULL);
     return principal_rules_apply(certificates->at[listener].rules, subject, to);
+}
+
+/* ---- expiry ---- */
+
+void certificates_each_expiry(struct certificates *certificates,
+                              void (*fn)(void *arg, const char *listener, bool outgoing,
+                                         struct tls_expiry expiry),
+                              void *arg)
+{
+    for (unsigned i = 0; i < ENDPOINTS_MAX; i++) {
+        const struct tls_endpoint *endpoint = &certificates->at[i];
+        struct tls_context *context = get_context(certificates, endpoint);
+
+        if (context != NULL)
+            fn(arg, endpoint->address.name, endpoint->outgoing, tls_context_expiry(context));
+        tls_context_unref(context);
+    }
+}
+
+struct expiry_check {
+    struct buf *messages;
+    enum pst_status status;
+};
+
+static void report_expired(void *arg, const char *listener, bool outgoing, struct tls_expiry expiry)
+{
+    struct expiry_check *check = arg;
+
+    (void)outgoing;
+    if (days_until(expiry.certificate_s) < 0) {
+        buf_printf(check->messages,
+                   "error: listener %s: a certificate in the key store has expired: renew it\n", listener);
+        check->status = PST_INVALID;
+    }
+    if (days_until(expiry.crl_s) < 0) {
+        buf_printf(check->messages,
+                   "error: listener %s: a CRL in ssl.crl.location has expired: get a new one\n", listener);
+        check->status = PST_INVALID;
+    }
+}
+
+enum pst_status certificates_check_expiry(struct certificates *certificates, struct buf *messages)
+{
+    struct expiry_check check = {messages, PST_OK};
+
+    certificates_each_expiry(certificates, report_expired, &check);
+    return check.status;
 }
 
 /* ---- renewal ---- */
@@ -187,7 +299,7 @@ static enum pst_status check_trust(const struct tls_context *old, const struct t
 {
     enum pst_status status = tls_context_trusts(old, fresh, reason);
 
-    if (status == PST_OK && days_left(tls_context_certificate(old)) >= 0)
+    if (status == PST_OK && days_until(tls_context_expiry(old).certificate_s) >= 0)
         status = tls_context_trusts(fresh, old, reason);
     if (status == PST_DENIED)
         buf_append_text(
@@ -197,13 +309,11 @@ static enum pst_status check_trust(const struct tls_context *old, const struct t
 }
 
 /* Makes the context that `next` asks for.  Lock: renewing. */
-static enum pst_status make_successor(const struct certificates *certificates, unsigned index,
-                                      const struct listener_tls *next, struct tls_context **ret,
-                                      struct buf *reason)
+static enum pst_status make_successor(const struct tls_endpoint *endpoint, const struct listener_tls *next,
+                                      struct tls_context **ret, struct buf *reason)
 {
-    const struct listener_certificates *listener = &certificates->at[index];
-    const struct tls_settings *old = &listener->tls.settings;
-    bool had_trust = tls_store_is_set(&old->trust);
+    const X509 *old = tls_context_certificate(endpoint->context);
+    bool had_trust = tls_store_is_set(&endpoint->in_use.settings.trust);
     enum pst_status status;
 
     if (!had_trust && tls_store_is_set(&next->settings.trust)) {
@@ -211,11 +321,17 @@ static enum pst_status make_successor(const struct certificates *certificates, u
         return PST_INVALID;
     }
     status = tls_context_new(&next->settings, ret, reason);
-    if (status == PST_OK && listener->was_used)
-        status = successor_check(tls_context_certificate(listener->context), tls_context_certificate(*ret),
-                                 next->any_subject, next->any_hosts, reason);
-    if (status == PST_OK && listener->was_used && had_trust && certificates->inter_broker == (int)index)
-        status = check_trust(listener->context, *ret, reason);
+    if (status != PST_OK || !endpoint->was_used || old == NULL)
+        return status;
+    if (tls_context_certificate(*ret) == NULL) {
+        buf_append_text(reason, "a key store can only be changed while the daemon runs, not removed");
+        status = PST_INVALID;
+    } else {
+        status =
+            successor_check(old, tls_context_certificate(*ret), next->any_subject, next->any_hosts, reason);
+    }
+    if (status == PST_OK && had_trust && endpoint->between_brokers)
+        status = check_trust(endpoint->context, *ret, reason);
     if (status != PST_OK) {
         tls_context_unref(*ret);
         *ret = NULL;
@@ -223,131 +339,119 @@ static enum pst_status make_successor(const struct certificates *certificates, u
     return status;
 }
 
-/* Takes over `next`.  Where it cannot be had everything stays as it is, but files that look the same are not
- * tried again.  Lock: renewing. */
-static void renew_listener(struct certificates *certificates, unsigned index, struct listener_tls *next)
+static void log_refusal(const struct tls_endpoint *endpoint, enum pst_status status, const struct buf *reason)
 {
-    struct listener_certificates *listener = &certificates->at[index];
-    struct tls_context *fresh = NULL, *old;
-    struct buf reason;
+    LOG_ERROR("tls.renewal.refused", "listener=%s role=%s text=\"the old certificate stays\" reason=\"%.*s\"",
+              endpoint->address.name, role_of(endpoint), STR_FORMAT(reason_or_status(reason, status)));
+}
+
+/* Brings the context in line with `next`, which this takes over.  After a refusal the old context stays, and
+ * the watch tries again only when something has changed once more.  Lock: renewing. */
+static void renew_endpoint(struct certificates *certificates, struct tls_endpoint *endpoint,
+                           struct listener_tls *next, bool retry)
+{
+    struct listener_tls copy = {0};
+    struct tls_context *fresh = NULL;
     enum pst_status status;
+    struct buf reason;
 
     buf_init(&reason, REASON_BYTES_MAX);
-    status = make_successor(certificates, index, next, &fresh, &reason);
-    if (status == PST_OK) {
-        pthread_mutex_lock(&certificates->current);
-        old = listener->context;
-        listener->context = fresh;
-        pthread_mutex_unlock(&certificates->current);
-        tls_context_unref(old);
-        listener_tls_free(&listener->tls);
-        listener->tls = *next;
-        log_certificate(listener, fresh);
-    } else {
-        LOG_ERROR("tls.renewal.refused", "listener=%s text=\"the old certificate stays\" reason=\"%.*s\"",
-                  listener->address.name,
-                  STR_FORMAT(reason.length > 0 ? buf_view(&reason) : str_of(pst_status_text(status))));
-        if (listener_tls_same_settings(&listener->tls, next)) {
-            listener->tls.keys = next->keys;
-            listener->tls.trust = next->trust;
+    status = listener_tls_look(next, &reason);
+    if (!listener_tls_same(next, &endpoint->in_use) &&
+        (retry || !listener_tls_same(next, &endpoint->last_seen))) {
+        if (status == PST_OK)
+            status = listener_tls_copy(next, &copy);
+        if (status == PST_OK)
+            status = make_successor(endpoint, next, &fresh, &reason);
+        if (status == PST_OK) {
+            set_context(certificates, endpoint, fresh);
+            listener_tls_free(&endpoint->in_use);
+            endpoint->in_use = copy;
+            log_certificate(endpoint, false);
+        } else {
+            listener_tls_free(&copy);
+            log_refusal(endpoint, status, &reason);
         }
-        listener_tls_free(next);
     }
+    listener_tls_free(&endpoint->last_seen);
+    endpoint->last_seen = *next;
     buf_free(&reason);
 }
 
-/* For each encrypted listener whose settings or files are not what its context was made of. */
-static enum pst_status each_change(struct certificates *certificates, const struct broker_options *next,
-                                   enum pst_status (*fn)(struct certificates *certificates, unsigned index,
-                                                         struct listener_tls *next, struct buf *reason),
-                                   struct buf *reason)
+/* Lock: renewing. */
+static enum pst_status check_endpoint(const struct tls_endpoint *endpoint,
+                                      const struct broker_options *options, struct buf *reason)
 {
-    enum pst_status status = PST_OK;
-
-    pthread_mutex_lock(&certificates->renewing);
-    for (unsigned i = 0; i < certificates->count && status == PST_OK; i++) {
-        struct listener_certificates *listener = &certificates->at[i];
-        struct listener_tls tls;
-
-        if (listener->rules == NULL)
-            continue;
-        status = listener_tls_read(next, &listener->address, &tls, reason);
-        if (status == PST_OK && listener_tls_same_settings(&tls, &listener->tls) &&
-            listener_tls_same_files(&tls, &listener->tls))
-            listener_tls_free(&tls);
-        else if (status == PST_OK)
-            status = fn(certificates, i, &tls, reason);
-    }
-    pthread_mutex_unlock(&certificates->renewing);
-    return status;
-}
-
-static enum pst_status check_renewal(struct certificates *certificates, unsigned index,
-                                     struct listener_tls *next, struct buf *reason)
-{
+    size_t start = reason->length;
     struct tls_context *fresh = NULL;
+    struct listener_tls next;
     enum pst_status status;
 
-    buf_printf(reason, "listener %s: ", certificates->at[index].address.name);
-    status = make_successor(certificates, index, next, &fresh, reason);
+    buf_printf(reason, "listener %s: ", endpoint->address.name);
+    status = listener_tls_read(options, &endpoint->address, !endpoint->outgoing, &next, reason);
+    if (status == PST_OK)
+        status = listener_tls_look(&next, reason);
+    if (status == PST_OK && !listener_tls_same(&next, &endpoint->in_use))
+        status = make_successor(endpoint, &next, &fresh, reason);
+    if (status == PST_OK)
+        reason->length = start;
     tls_context_unref(fresh);
-    listener_tls_free(next);
+    listener_tls_free(&next);
     return status;
-}
-
-static enum pst_status take_renewal(struct certificates *certificates, unsigned index,
-                                    struct listener_tls *next, struct buf *reason)
-{
-    (void)reason;
-    renew_listener(certificates, index, next);
-    return PST_OK;
 }
 
 enum pst_status certificates_check(struct certificates *certificates, const struct broker_options *next,
                                    struct buf *reason)
 {
-    size_t start = reason->length;
-    enum pst_status status = each_change(certificates, next, check_renewal, reason);
+    enum pst_status status = PST_OK;
 
-    if (status == PST_OK)
-        reason->length = start;
+    pthread_mutex_lock(&certificates->renewing);
+    for (unsigned i = 0; i < ENDPOINTS_MAX && status == PST_OK; i++) {
+        if (certificates->at[i].context != NULL)
+            status = check_endpoint(&certificates->at[i], next, reason);
+    }
+    pthread_mutex_unlock(&certificates->renewing);
     return status;
 }
 
 void certificates_renew(struct certificates *certificates, const struct broker_options *options)
 {
     struct buf reason;
-    enum pst_status status;
 
     buf_init(&reason, REASON_BYTES_MAX);
-    status = each_change(certificates, options, take_renewal, &reason);
-    if (status != PST_OK)
-        LOG_ERROR("tls.renewal.refused", "reason=\"%s %.*s\"", pst_status_text(status),
-                  STR_FORMAT(buf_view(&reason)));
+    pthread_mutex_lock(&certificates->renewing);
+    for (unsigned i = 0; i < ENDPOINTS_MAX; i++) {
+        struct tls_endpoint *endpoint = &certificates->at[i];
+        struct listener_tls next;
+        enum pst_status status;
+
+        if (endpoint->context == NULL)
+            continue;
+        buf_reset(&reason);
+        status = listener_tls_read(options, &endpoint->address, !endpoint->outgoing, &next, &reason);
+        if (status == PST_OK)
+            renew_endpoint(certificates, endpoint, &next, true);
+        else
+            log_refusal(endpoint, status, &reason);
+    }
+    pthread_mutex_unlock(&certificates->renewing);
     buf_free(&reason);
 }
 
 /* ---- the watch ---- */
 
 /* Lock: renewing. */
-static void look_at_listener(struct certificates *certificates, unsigned index, int64_t now_us)
+static void look_at_endpoint(struct certificates *certificates, struct tls_endpoint *endpoint, int64_t now_us)
 {
-    struct listener_certificates *listener = &certificates->at[index];
     struct listener_tls next;
 
-    if (listener_tls_copy(&listener->tls, &next) != PST_OK)
-        return;
-    listener_tls_look(&next);
-    if (listener_tls_same_files(&listener->tls, &next))
-        listener_tls_free(&next);
-    else
-        renew_listener(certificates, index, &next);
-    if (listener->warned_us == 0) {
-        listener->warned_us = now_us; /* the start has just said it */
-    } else if (now_us - listener->warned_us > WARN_INTERVAL_US) {
-        listener->warned_us = now_us;
-        if (days_left(tls_context_certificate(listener->context)) < WARN_DAYS)
-            log_certificate(listener, listener->context);
+    if (listener_tls_copy(&endpoint->last_seen, &next) == PST_OK)
+        renew_endpoint(certificates, endpoint, &next, false);
+    if (endpoint->warned_us == 0) {
+        endpoint->warned_us = now_us; /* the start has just said it */
+    } else if (now_us - endpoint->warned_us > WARN_INTERVAL_US) {
+        endpoint->warned_us = now_us;
+        log_certificate(endpoint, true);
     }
 }
 
@@ -357,9 +461,9 @@ static void look_at_files(struct worker_job *job)
     int64_t now_us = clock_monotonic_us(certificates->clock);
 
     pthread_mutex_lock(&certificates->renewing);
-    for (unsigned i = 0; i < certificates->count; i++)
-        if (certificates->at[i].rules != NULL)
-            look_at_listener(certificates, i, now_us);
+    for (unsigned i = 0; i < ENDPOINTS_MAX; i++)
+        if (certificates->at[i].context != NULL)
+            look_at_endpoint(certificates, &certificates->at[i], now_us);
     pthread_mutex_unlock(&certificates->renewing);
     certificates->looking = false;
 }

@@ -1,4 +1,5 @@
-/* The keys and certificates of the listeners that speak TLS, and whom clients' certificates name.
+/* The TLS contexts of the listeners and of connections to other nodes, and the users that clients'
+ * certificates name.
  *
  * Read at the start, and anew when their settings or files change: connections keep the session they have,
  * new ones get the new certificate.  As in Kafka a new certificate must have the old one's subject and hosts,
@@ -10,16 +11,23 @@
 #include "broker/listeners.h"
 #include "broker/options.h"
 #include "common/clock.h"
+#include "common/tls.h"
 #include "common/workers.h"
 
 struct certificates;
-struct tls_context;
+
+/* Beside the listeners' indexes, for certificates_context. */
+#define CERTIFICATES_TO_BROKERS     LISTENERS_MAX
+#define CERTIFICATES_TO_CONTROLLERS (LISTENERS_MAX + 1)
 
 /* Thread: the one that starts the broker.  PST_INVALID and others of tls_context_new: *messages names
  * listener and setting. */
 MUST_CHECK enum pst_status certificates_new(const struct broker_options *options,
                                             const struct listener_addresses *listeners,
                                             struct certificates **ret, struct buf *messages);
+/* Adds the contexts for connections to other nodes, where those use TLS.  Thread and errors as above. */
+MUST_CHECK enum pst_status certificates_add_peers(struct certificates *certificates,
+                                                  const struct broker_options *options, struct buf *messages);
 void certificates_free(struct certificates *certificates); /* NULL is fine; the workers are drained */
 
 /* Any thread.  The context for a new connection, referenced for the caller; NULL: the listener is not
@@ -30,6 +38,14 @@ struct tls_context *certificates_context(struct certificates *certificates, unsi
  * ssl.principal.mapping.rules. Anything but PST_OK: it has none, and is not served. */
 MUST_CHECK enum pst_status certificates_user(const struct certificates *certificates, unsigned listener,
                                              struct str subject, struct buf *to);
+
+/* Any thread.  Calls fn for each context; `outgoing`: it is for connections to other nodes. */
+void certificates_each_expiry(struct certificates *certificates,
+                              void (*fn)(void *arg, const char *listener, bool outgoing,
+                                         struct tls_expiry expiry),
+                              void *arg);
+/* Any thread.  PST_INVALID: a certificate or a CRL has expired, and `messages` says which. */
+MUST_CHECK enum pst_status certificates_check_expiry(struct certificates *certificates, struct buf *messages);
 
 /* Thread: control.  Could the stores that `next` names be taken over?  PST_INVALID and others: `reason` says
  * why not. Blocks. */

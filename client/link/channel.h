@@ -27,6 +27,10 @@ struct link_settings {
     int receive_buffer_bytes;
     bool no_hints;           /* errors name no settings of clients */
     struct tls_context *tls; /* borrowed; NULL: connections are not encrypted */
+    /* In place of `tls`, where certificates are renewed: returns the context of a new connection, referenced.
+     */
+    struct tls_context *(*current_tls)(void *arg);
+    void *current_tls_arg;
     struct account *account; /* borrowed; NULL: we do not log in */
 };
 

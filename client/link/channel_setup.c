@@ -270,6 +270,9 @@ static void take_socket(struct channel *channel, int fd)
     channel->watch.fd = fd;
     if (env->transport != NULL)
         channel->transport = env->transport(env, fd);
+    else if (env->settings.current_tls != NULL)
+        channel->transport =
+            transport_tls(env->settings.current_tls(env->settings.current_tls_arg), fd, channel->host);
     else if (env->settings.tls != NULL)
         channel->transport = transport_tls(tls_context_ref(env->settings.tls), fd, channel->host);
     else

@@ -212,3 +212,17 @@ groups:
         annotations:
           summary: "Controllers refuse what {{ $labels.instance }} says of replicas in sync"
           action: The logs of the active controller and of this broker say why.
+      - alert: PenstockCertificateExpiring
+        expr: penstock_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} for {{ $labels.listener }} expires within 14 days"
+          action: Replace the key store's files. If you have, look for tls.renewal.refused in the broker's log.
+      - alert: PenstockCrlExpiring
+        expr: penstock_tls_crl_expiry_timestamp_seconds - time() < 6 * 3600
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "A CRL of {{ $labels.instance }} for {{ $labels.listener }} expires within 6 hours"
+          action: Put a new CRL into ssl.crl.location. With an expired one the broker refuses every certificate of that CA.

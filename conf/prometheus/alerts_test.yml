@@ -220,3 +220,29 @@ tests:
             exp_annotations:
               summary: stuck falls behind the cluster's metadata
               action: The broker acts on old leaders, settings and permissions. Look for a slow disk in its log.
+
+  - interval: 1m
+    input_series: # the test's clock starts at 0
+      - series: 'penstock_tls_certificate_expiry_timestamp_seconds{instance="soon",listener="SSL"}'
+        values: 1000000x70
+      - series: 'penstock_tls_certificate_expiry_timestamp_seconds{instance="later",listener="SSL"}'
+        values: 2000000x70
+      - series: 'penstock_tls_crl_expiry_timestamp_seconds{instance="soon",listener="SSL"}'
+        values: 20000x70
+      - series: 'penstock_tls_crl_expiry_timestamp_seconds{instance="later",listener="SSL"}'
+        values: 80000x70
+    alert_rule_test:
+      - alertname: PenstockCertificateExpiring
+        eval_time: 65m
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: soon, listener: SSL}
+            exp_annotations:
+              summary: The certificate of soon for SSL expires within 14 days
+              action: Replace the key store's files. If you have, look for tls.renewal.refused in the broker's log.
+      - alertname: PenstockCrlExpiring
+        eval_time: 65m
+        exp_alerts:
+          - exp_labels: {severity: page, instance: soon, listener: SSL}
+            exp_annotations:
+              summary: A CRL of soon for SSL expires within 6 hours
+              action: Put a new CRL into ssl.crl.location. With an expired one the broker refuses every certificate of that CA.

@@ -1,5 +1,6 @@
 /* How this broker gets into listeners that want TLS and a login. */
 #include "broker/peers/peers_internal.h"
+#include "broker/security/certificates.h"
 #include "protocol/api.h"
 #include "tests/support/certificates.h"
 #include "tests/support/guarded_broker.h"
@@ -60,6 +61,7 @@ static int start_brokers(void **state)
 struct visitor {
     struct broker_options options;
     struct buf messages;
+    struct certificates *certificates;
 };
 
 static void set(struct visitor *visitor, const char *key, const char *value)
@@ -96,6 +98,7 @@ static int close_visitor(void **state)
 {
     struct visitor *visitor = *state;
 
+    certificates_free(visitor->certificates);
     options_free(&visitor->options);
     buf_free(&visitor->messages);
     free(visitor);
@@ -137,18 +140,26 @@ static link_err_t ask_node(struct peers *peers, uint16_t port)
     return greeting.error;
 }
 
-static void renew_access_now(void *arg)
+static enum pst_status start_peers(struct visitor *visitor, struct peers **ret)
 {
-    peers_renew_access(arg);
+    struct peers_settings settings = {.clock = &real_clock, .options = &visitor->options};
+    static const struct listener_addresses none;
+
+    certificates_free(visitor->certificates);
+    assert_int_equal(certificates_new(&visitor->options, &none, &visitor->certificates, &visitor->messages),
+                     PST_OK);
+    assert_int_equal(certificates_add_peers(visitor->certificates, &visitor->options, &visitor->messages),
+                     PST_OK);
+    settings.certificates = visitor->certificates;
+    return peers_start(&settings, ret, &visitor->messages);
 }
 
 static link_err_t visit_node(struct visitor *visitor, uint16_t port)
 {
-    struct peers_settings settings = {.clock = &real_clock, .options = &visitor->options};
     struct peers *peers;
     link_err_t error;
 
-    assert_int_equal(peers_start(&settings, &peers, &visitor->messages), PST_OK);
+    assert_int_equal(start_peers(visitor, &peers), PST_OK);
     error = ask_node(peers, port);
     peers_stop(peers);
     peers_free(peers);
@@ -189,7 +200,6 @@ static void renewed_certificates_count_for_the_next_connection(void **state)
 {
     struct visitor *visitor = *state;
     struct made_certificate other = make_certificate(&(struct certificate_spec){.name = "another authority"});
-    struct peers_settings settings = {.clock = &real_clock, .options = &visitor->options};
     char *root = temp_dir_make(), path[300];
     struct peers *peers;
 
@@ -199,11 +209,14 @@ static void renewed_certificates_count_for_the_next_connection(void **state)
     set(visitor, "listener.name.nodes.ssl.truststore.certificates", "");
     set(visitor, "listener.name.nodes.ssl.truststore.location", path);
     set_login(visitor, "node", "secret");
-    assert_int_equal(peers_start(&settings, &peers, &visitor->messages), PST_OK);
+    assert_int_equal(start_peers(visitor, &peers), PST_OK);
     assert_int_equal(ask_node(peers, guarded.port), LINK_ERR_TLS);
+    snprintf(path, sizeof path, "%s/elsewhere.pem", root);
     write_trusted(path, &authority);
-    reactor_run(peers_reactor(peers), renew_access_now, peers);
-    while (ask_node(peers, guarded.port) != LINK_ERR_NONE) /* the files are read aside */
+    set(visitor, "listener.name.nodes.ssl.truststore.location", path);
+    certificates_renew(visitor->certificates, &visitor->options);
+    while (ask_node(peers, guarded.port) !=
+           LINK_ERR_NONE) /* the last failure counts until the backoff ends */
         usleep(1000);
     peers_stop(peers);
     peers_free(peers);
@@ -213,10 +226,9 @@ static void renewed_certificates_count_for_the_next_connection(void **state)
 static void a_missing_password_is_told_at_the_start(void **state)
 {
     struct visitor *visitor = *state;
-    struct peers_settings settings = {.clock = &real_clock, .options = &visitor->options};
     struct peers *peers;
 
-    assert_int_equal(peers_start(&settings, &peers, &visitor->messages), PST_INVALID);
+    assert_int_equal(start_peers(visitor, &peers), PST_INVALID);
     assert_non_null(memmem(visitor->messages.at, visitor->messages.length, JAAS_KEY, sizeof JAAS_KEY - 1));
 }
 

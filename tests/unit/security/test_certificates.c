@@ -292,6 +292,8 @@ static void brokers_must_go_on_trusting_each_other(void **state)
 
     certificates_free(f->certificates);
     set_option(&f->options, "inter.broker.listener.name", "SECURE");
+    set_option(&f->options, "process.roles", "broker");
+    set_option(&f->options, "controller.quorum.voters", "9@127.0.0.1:9");
     buf_init(&messages, 4096);
     assert_int_equal(certificates_new(&f->options, &f->listeners, &f->certificates, &messages), PST_OK);
     serial_of(f, SECURE);
