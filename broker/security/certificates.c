@@ -339,7 +339,8 @@ static enum pst_status make_successor(const struct tls_endpoint *endpoint, const
     return status;
 }
 
-static void log_refusal(const struct tls_endpoint *endpoint, enum pst_status status, const struct buf *reason)
+static void log_refused_renewal(const struct tls_endpoint *endpoint, enum pst_status status,
+                                const struct buf *reason)
 {
     LOG_ERROR("tls.renewal.refused", "listener=%s role=%s text=\"the old certificate stays\" reason=\"%.*s\"",
               endpoint->address.name, role_of(endpoint), STR_FORMAT(reason_or_status(reason, status)));
@@ -370,7 +371,7 @@ static void renew_endpoint(struct certificates *certificates, struct tls_endpoin
             log_certificate(endpoint, false);
         } else {
             listener_tls_free(&copy);
-            log_refusal(endpoint, status, &reason);
+            log_refused_renewal(endpoint, status, &reason);
         }
     }
     listener_tls_free(&endpoint->last_seen);
@@ -432,7 +433,7 @@ void certificates_renew(struct certificates *certificates, const struct broker_o
         if (status == PST_OK)
             renew_endpoint(certificates, endpoint, &next, true);
         else
-            log_refusal(endpoint, status, &reason);
+            log_refused_renewal(endpoint, status, &reason);
     }
     pthread_mutex_unlock(&certificates->renewing);
     buf_free(&reason);
