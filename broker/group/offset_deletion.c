@@ -5,6 +5,7 @@
 #include "broker/group/txn_offsets.h"
 #include "broker/metadata/image.h"
 #include "broker/options.h"
+#include "broker/security/audit.h"
 #include "common/logger.h"
 #include "protocol/error_codes.h"
 
@@ -189,6 +190,8 @@ static void expire_offsets(struct shard *shard, struct group *group)
 {
     int64_t now_ms = shard_now_ms(shard);
     int64_t retention_ms = OPTION_NOW(shard->env->options, offsets_retention_minutes) * MINUTE_MS;
+    struct audit_text name;
+    unsigned expired = 0;
 
     for (uint32_t i = group->offsets.count; i > 0; i--) {
         const struct offsets_topic *topic = &group->offsets.topics[i - 1];
@@ -198,10 +201,15 @@ static void expire_offsets(struct shard *shard, struct group *group)
             continue;
         for (uint32_t k = topic->count; k > 0; k--) {
             if (is_offset_expired(group, &topic->partitions[k - 1], now_ms, retention_ms) &&
-                !txn_offsets_are_open(group, topic->name, topic->partitions[k - 1].partition))
+                !txn_offsets_are_open(group, topic->name, topic->partitions[k - 1].partition)) {
                 offset_forget(shard, group, topic->name, topic->partitions[k - 1].partition);
+                expired++;
+            }
         }
     }
+    if (expired > 0)
+        LOG_INFO("group.offsets.expired", "group=\"%s\" partitions=%u reason=offsets.retention.minutes",
+                 audit_escape(str_of(group->id), &name), expired);
 }
 
 static void expire_groups(struct shard *shard, struct shard_timer *timer)

@@ -3,6 +3,7 @@
 #include "broker/group/group_requests.h"
 #include "broker/group/offset_requests.h"
 #include "broker/metadata/image.h"
+#include "common/logger.h"
 #include "protocol/error_codes.h"
 #include "tests/support/group_members.h"
 
@@ -15,6 +16,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -215,6 +217,22 @@ static void offsets_of_a_simple_group_expire_after_their_commit(void **state)
     assert_true(has_offset("for-ever", "t", 0));
 }
 
+static void the_log_names_the_group_whose_offsets_expire(void **state)
+{
+    FILE *log = tmpfile();
+    char text[4096] = "";
+
+    (void)state;
+    assert_non_null(log);
+    commit("a\"b", NULL, "t", 0, -1);
+    logger_set_fd(fileno(log));
+    group_fixture_wait(&fixture, 8 * DAY_MS);
+    logger_set_fd(STDERR_FILENO);
+    assert_true(pread(fileno(log), text, sizeof text - 1, 0) > 0);
+    assert_non_null(strstr(text, " group.offsets.expired group=\"a\\x22b\" partitions=1 "));
+    fclose(log);
+}
+
 static void offsets_of_a_group_expire_after_it_became_empty(void **state)
 {
     struct member members[1];
@@ -332,6 +350,7 @@ int main(void)
         TEST(only_a_group_without_members_is_deleted),
         TEST(offsets_are_deleted_one_by_one),
         TEST(offsets_of_a_deleted_topic_go_with_it),
+        TEST(the_log_names_the_group_whose_offsets_expire),
         TEST(offsets_of_a_simple_group_expire_after_their_commit),
         TEST(offsets_of_a_group_expire_after_it_became_empty),
         TEST(a_group_at_work_keeps_the_offsets_of_its_topics_only),
