@@ -133,8 +133,7 @@ bool api_may_cluster(const struct http_call *call, enum acl_operation operation)
 void api_audit_refusal(const struct http_call *call, enum acl_operation operation, enum acl_resource resource,
                        struct str name)
 {
-    authorizer_audit(call->admin->api->authorizer, ACL_REFUSED, NO_KAFKA_API, call->principal, operation,
-                     resource, name);
+    authorizer_audit(call->admin->api->authorizer, NO_KAFKA_API, call->principal, operation, resource, name);
 }
 
 bool api_require(struct http_call *call, enum acl_operation operation, enum acl_resource resource,

@@ -33,8 +33,7 @@ int16_t call_authorize(const struct call *call, enum acl_operation operation, en
 {
     if (call_may(call, operation, resource, name))
         return KAFKA_NONE;
-    authorizer_audit(call->env->authorizer, ACL_REFUSED, call->row->key, call->principal, operation, resource,
-                     name);
+    authorizer_audit(call->env->authorizer, call->row->key, call->principal, operation, resource, name);
     return refusal_of(resource);
 }
 
@@ -45,8 +44,7 @@ int16_t call_authorize_idempotence(const struct call *call)
     if (call_may(call, ACL_IDEMPOTENT_WRITE, ACL_CLUSTER, ACL_CLUSTER_NAME) ||
         authorize_any(authorizer, call->principal, ACL_WRITE, ACL_TOPIC))
         return KAFKA_NONE;
-    authorizer_audit(authorizer, ACL_REFUSED, call->row->key, call->principal, ACL_WRITE, ACL_TOPIC,
-                     str_null());
+    authorizer_audit(authorizer, call->row->key, call->principal, ACL_WRITE, ACL_TOPIC, str_null());
     return KAFKA_CLUSTER_AUTHORIZATION_FAILED;
 }
 

@@ -89,16 +89,14 @@ static bool allows_any(const struct authorizer *base, const struct principal *pr
     return allowed != 0;
 }
 
-static void audit(const struct authorizer *base, enum acl_outcome outcome, int16_t api_key,
-                  const struct principal *principal, enum acl_operation operation, enum acl_resource resource,
-                  struct str name)
+static void audit(const struct authorizer *base, int16_t api_key, const struct principal *principal,
+                  enum acl_operation operation, enum acl_resource resource, struct str name)
 {
     struct acl_action action = {api_key, principal, operation, resource, name};
     struct acl_edition *edition;
     struct acl_verdict verdict;
     unsigned repeated;
 
-    (void)outcome;
     if (!acl_audit_is_due(&action, atomic_load(&authorizer_of(base)->generation),
                           clock_monotonic_us(&real_clock) / 1000000, &repeated))
         return;

@@ -10,11 +10,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* How a request ended that the audit log hears of. */
-enum acl_outcome {
-    ACL_REFUSED, /* for want of this permission; `name` null: no resource gave it */
-};
-
 /* Decides; embedded by whoever knows the rules.  Must not block. */
 struct authorizer {
     bool (*allows)(const struct authorizer *authorizer, const struct principal *principal,
@@ -26,9 +21,8 @@ struct authorizer {
     bool (*allows_any)(const struct authorizer *authorizer, const struct principal *principal,
                        enum acl_operation operation, enum acl_resource resource);
     /* NULL: there is no audit log. */
-    void (*audit)(const struct authorizer *authorizer, enum acl_outcome outcome, int16_t api_key,
-                  const struct principal *principal, enum acl_operation operation, enum acl_resource resource,
-                  struct str name);
+    void (*audit)(const struct authorizer *authorizer, int16_t api_key, const struct principal *principal,
+                  enum acl_operation operation, enum acl_resource resource, struct str name);
 };
 
 /* Without an authorizer (NULL) everybody may do everything.  Leaves no trace: for what is left out of an
@@ -48,13 +42,13 @@ static inline bool authorize_any(const struct authorizer *authorizer, const stru
                                   authorizer->allows_any(authorizer, principal, operation, resource));
 }
 
-/* What the audit log hears of. */
-static inline void authorizer_audit(const struct authorizer *authorizer, enum acl_outcome outcome,
-                                    int16_t api_key, const struct principal *principal,
-                                    enum acl_operation operation, enum acl_resource resource, struct str name)
+/* Logs that a request was refused for want of this permission.  `name` null: no resource gave it. */
+static inline void authorizer_audit(const struct authorizer *authorizer, int16_t api_key,
+                                    const struct principal *principal, enum acl_operation operation,
+                                    enum acl_resource resource, struct str name)
 {
     if (authorizer != NULL && authorizer->audit != NULL)
-        authorizer->audit(authorizer, outcome, api_key, principal, operation, resource, name);
+        authorizer->audit(authorizer, api_key, principal, operation, resource, name);
 }
 
 /* What clients are told as "authorized operations": bit n is the operation of code n, for those that make

@@ -203,9 +203,8 @@ static void refusals_are_logged_with_their_rule(void **state)
     assert_false(may(f, ACL_WRITE, TOPIC));
     assert_string_equal(logged(f), ""); /* nobody was told */
     for (int i = 0; i < 3; i++)
-        authorizer_audit(&f->authorizer->base, ACL_REFUSED, API_PRODUCE, f->alice, ACL_WRITE, ACL_TOPIC,
-                         TOPIC);
-    authorizer_audit(&f->authorizer->base, ACL_REFUSED, API_FETCH, f->alice, ACL_READ, ACL_TOPIC,
+        authorizer_audit(&f->authorizer->base, API_PRODUCE, f->alice, ACL_WRITE, ACL_TOPIC, TOPIC);
+    authorizer_audit(&f->authorizer->base, API_FETCH, f->alice, ACL_READ, ACL_TOPIC,
                      STR_LITERAL("x\" rule=\"\n"));
     assert_non_null(strstr(logged(f),
                            "INFO  acl.refused principal=\"User:alice\" host=10.0.0.7 operation=WRITE "
