@@ -140,7 +140,7 @@ static void respond(struct peer_line *line, struct str body)
         seal_records(response, frame);
     line->request = NULL;
     request->frame = frame;
-    request->answered(request, decoded ? PST_ERR_NONE : PST_ERR_TRANSPORT, "", decoded ? response : NULL);
+    request->answered(request, decoded ? LINK_ERR_NONE : LINK_ERR_TRANSPORT, "", decoded ? response : NULL);
     frame_ref_drop(frame);
     arena_free(arena);
 }

@@ -77,7 +77,7 @@ void peers_ask(struct peers *peers, int32_t broker_id, struct peer_request *requ
                              &response) == PST_OK;
     for (int32_t i = 0; decoded && i < response.topics_count; i++)
         note_sent(broker_id, &response.topics[i]);
-    request->answered(request, decoded ? PST_ERR_NONE : PST_ERR_TRANSPORT, "", decoded ? &response : NULL);
+    request->answered(request, decoded ? LINK_ERR_NONE : LINK_ERR_TRANSPORT, "", decoded ? &response : NULL);
     arena_free(arena);
 }
 
