@@ -174,12 +174,13 @@ struct principal *logins_check_token(struct logins *logins, unsigned listener, s
         logins_find(logins_of_listener(logins, listener), STR_LITERAL("OAUTHBEARER"));
     struct arena *arena = oauth == NULL ? NULL : arena_new(OAUTH_MEMORY_BYTES);
     struct principal *principal = NULL;
-    struct oauth_grant grant;
+    struct oauth_grant grant = {0};
 
-    (void)texts;
     *ret_refusal = oauth == NULL ? "the listener has no OAUTHBEARER" : "the token is not valid";
     if (arena != NULL && sasl_oauth_check(oauth->sasl, token, clock_wall_ms(&real_clock), arena, &grant))
         principal = principal_of(grant.user, host);
+    else if (grant.refusal != NULL)
+        *ret_refusal = arena_str_dup(texts, str_of(grant.refusal));
     arena_free(arena);
     return principal;
 }

@@ -65,7 +65,7 @@ MUST_CHECK enum pst_status logins_http_listener(const struct broker_options *opt
  * log. */
 struct principal *logins_check_password(struct logins *logins, unsigned listener, struct str user,
                                         struct str password, struct str host, const char **ret_refusal);
-/* The same for a token and the listener's OAUTHBEARER.  The reason may be in `texts`. */
+/* The same for a token and the listener's OAUTHBEARER.  The reason may be in `texts`; NULL: out of memory. */
 struct principal *logins_check_token(struct logins *logins, unsigned listener, struct str token,
                                      struct str host, struct arena *texts, const char **ret_refusal);
 

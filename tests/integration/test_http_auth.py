@@ -75,6 +75,9 @@ def only_one_listeners_accounts_count():
 
     assert admitted() == ["app"]
     assert admitted("penstock.http.auth.listener=tokens") == ["entra"]
+    assert user_of(broker.start(), headers=bearer("late", exp=int(time.time()) - 50)) == 401
+    assert re.search(r" login.refused .*mechanism=HTTP-Bearer .*expired", broker.text()), broker.text()
+    broker.stop()
     assert admitted("penstock.http.auth.listener=SCRAM") == ["old"]
     result = subprocess.run(broker.command() + ["--set", "penstock.http.auth.listener=NONE", "--check-config"], capture_output=True, text=True)
     assert result.returncode == 2 and "penstock.http.auth.listener=NONE" in result.stderr, result.stderr
@@ -103,6 +106,34 @@ def a_certificate_listener_takes_certificates_and_no_passwords():
     broker.settings.append("ssl.client.auth=requested")
     broker.start()
     assert [user_of(broker, context=tls(name)) for name in ("admin", "other-admin", None)] == [403, "admin", None]
+    broker.stop()
+
+
+def a_revoked_certificate_is_refused_on_an_open_connection():
+    def publish_crl(*revoked):
+        with open(TMP + "/ca.cnf", "w") as settings, open(TMP + "/index", "w"):
+            settings.write("[ca]\ndefault_ca=c\n[c]\ndatabase=index\ndefault_md=sha256\ncertificate=ca.crt\nprivate_key=ca.key\n")
+        for arguments in [["-revoke", name + ".crt"] for name in revoked] + [["-gencrl", "-crldays", "9", "-out", "next.crl"]]:
+            subprocess.run(["openssl", "ca", "-config", "ca.cnf", *arguments], cwd=TMP, check=True, capture_output=True)
+        os.replace(TMP + "/next.crl", TMP + "/ca.crl")
+
+    publish_crl()
+    broker = HttpBroker("revoked", ["listeners=SSL://127.0.0.1:0", HTTPS, *STORES, "ssl.client.auth=required",
+                                    "ssl.crl.location=%s/ca.crl" % TMP]).start()
+    connection = http.client.HTTPSConnection("127.0.0.1", broker.http_port, timeout=60, context=tls("eve"))
+
+    def status():
+        connection.request("GET", "/api/v1/topics")
+        response = connection.getresponse()
+        response.read()
+        return response.status
+
+    assert status() == 200
+    publish_crl("eve")
+    broker.process.send_signal(signal.SIGHUP)
+    wait_for(lambda: status() == 403, "the revocation", 60)
+    assert user_of(broker, context=tls("admin")) == "CN=admin"
+    assert re.search(r' login.refused .*user="CN=eve" .*revoked', broker.text())
     broker.stop()
 
 
@@ -232,6 +263,7 @@ def the_log_names_the_user():
 
 charted = broker_with_lag()  # charts get a value every ten seconds; the other tests run meanwhile
 run(only_one_listeners_accounts_count, a_certificate_listener_takes_certificates_and_no_passwords, a_listener_that_wants_both_gets_both,
+    a_revoked_certificate_is_refused_on_an_open_connection,
     the_https_port_can_require_certificates_of_its_own, anonymous_requests_have_the_permissions_of_anonymous_clients,
     metrics_settings_and_directories_need_their_permissions, a_stream_ends_when_access_is_withdrawn, the_log_names_the_user,
     the_first_client_after_a_renewal_gets_the_new_certificate, a_lag_chart_counts_no_hidden_topic)
