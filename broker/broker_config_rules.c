@@ -20,7 +20,9 @@ struct altered_config {
 static bool is_static(const struct altered_config *config, bool for_all)
 {
     (void)for_all;
-    return config->row == NULL ? options_is_known(config->key) : (config->row->flags & DYNAMIC) != DYNAMIC;
+    return config->row == NULL
+               ? options_is_known(config->key) || options_is_refused(config->key, str_of(config->value))
+               : (config->row->flags & DYNAMIC) != DYNAMIC;
 }
 
 static bool is_store_without_listener(const struct altered_config *config, bool for_all)

@@ -6,11 +6,10 @@
 
 #define JAAS_PROPERTY "java.security.auth.login.config"
 
-#define REVOCATION                                                                                           \
-    "Penstock would accept revoked certificates. Configure revocation lists as docs/security.md describes"
-#define TRUST      "Penstock would trust other CAs. Set ssl.truststore.location"
-#define ALGORITHMS "Penstock would allow more than it does. Set ssl.enabled.protocols and ssl.cipher.suites"
-#define POLICY     "Penstock cannot apply Java's security policy. Check that the ssl.* settings cover it"
+#define REVOCATION    "Penstock would accept revoked certificates. Set ssl.crl.location"
+#define TRUST         "Penstock would trust other CAs. Set ssl.truststore.location"
+#define ALGORITHMS    "Penstock would allow more than it does. Set ssl.enabled.protocols and ssl.cipher.suites"
+#define POLICY        "Penstock cannot apply Java's security policy. Check that the ssl.* settings cover it"
 
 static const struct {
     const char *pattern;

@@ -42,6 +42,11 @@ const struct kafka_key *kafka_key_find(const char *key)
     return NULL;
 }
 
+bool kafka_key_refuses(const struct kafka_key *row, struct str value)
+{
+    return row->verdict == KAFKA_KEY_REFUSE && value.length > 0 && !str_list_has(str_of(row->allowed), value);
+}
+
 enum pst_status kafka_key_report(const struct kafka_key *row, const char *key, struct str value,
                                  const char *where, struct buf *messages)
 {
@@ -50,7 +55,7 @@ enum pst_status kafka_key_report(const struct kafka_key *row, const char *key, s
                    row->verdict == KAFKA_KEY_WARN ? "warning" : "note", where, key, row->reason);
         return PST_OK;
     }
-    if (value.length == 0 || str_list_has(str_of(row->allowed), value))
+    if (!kafka_key_refuses(row, value))
         return PST_OK; /* it asks for what Penstock does */
     buf_printf(messages, "error: %s: %s=%.*s: %s", where, key, STR_FORMAT(value), row->reason);
     if (row->allowed[0] != '\0')

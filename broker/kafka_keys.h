@@ -22,6 +22,7 @@ struct kafka_key {
 
 /* `key` is without "listener.name.LISTENER.".  NULL: the table has no row for it. */
 const struct kafka_key *kafka_key_find(const char *key);
+bool kafka_key_refuses(const struct kafka_key *row, struct str value);
 /* Appends one line about the setting `key`=`value`, which `row` matches.  `where` is "file:12" or the like.
  * PST_INVALID: the line is an error, and the broker must not start. */
 MUST_CHECK enum pst_status kafka_key_report(const struct kafka_key *row, const char *key, struct str value,

@@ -11,6 +11,7 @@
 #include "broker/quota/quotas.h"
 #include "broker/replica_moves.h"
 #include "broker/security/logins.h"
+#include "broker/stored_settings.h"
 #include "broker/txn/kind.h"
 #include "broker/txn/txn_ask.h"
 #include "common/logger.h"
@@ -54,6 +55,7 @@ static enum pst_status open_broker_metadata(struct broker *broker, struct buf *m
         .node_id = broker->api.node_id,
         .default_partitions = (int32_t)broker->options->num_partitions,
         .default_replication_factor = (int16_t)broker->options->default_replication_factor,
+        .snapshot_bytes = broker->options->metadata_log_max_record_bytes_between_snapshots,
         .has_room = logs_have_room,
         .has_room_arg = broker,
         .control = broker->api.control,
@@ -311,15 +313,29 @@ static void replicas_reported(void *arg, const char *error)
     epochs_settled(start);
 }
 
+static enum pst_status check_stored_settings(const struct broker *broker, struct buf *messages)
+{
+    const struct metadata_image *image = metadata_acquire(broker->api.metadata);
+    enum pst_status status = stored_settings_check(&broker->file_options, image, messages);
+
+    metadata_release(image);
+    return status;
+}
+
 static void broker_registered(struct metadata_intent *intent)
 {
     struct metadata_start *start = CONTAINER_OF(intent, struct metadata_start, intent);
     struct broker *broker = start->broker;
-    enum pst_status status = PST_OK;
+    enum pst_status status;
 
     if (intent->error != KAFKA_NONE) {
         buf_printf(start->messages, "error: registering with the metadata: %s\n", intent->error_text);
         end_metadata_start(start, status_of_intent(broker, intent));
+        return;
+    }
+    status = check_stored_settings(broker, start->messages);
+    if (status != PST_OK) {
+        end_metadata_start(start, status);
         return;
     }
     if (broker->api.peers != NULL)

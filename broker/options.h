@@ -94,6 +94,8 @@ const struct option_row *options_fallback(const struct option_row *row);
 int64_t options_unit_factor(struct str key);
 /* A key of Kafka's that has no row: an older name, or one without meaning here. */
 bool options_is_known(const char *key);
+/* Whether a key that has no row, also one of a listener, restricts clients with this value. */
+bool options_is_refused(const char *key, struct str value);
 bool options_is_set(const struct broker_options *options, const struct option_row *row);
 /* The sample configuration file. */
 void options_write_sample(struct buf *out);

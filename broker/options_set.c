@@ -111,6 +111,13 @@ static const struct kafka_key *find_verdict(const char *key)
     return found;
 }
 
+bool options_is_refused(const char *key, struct str value)
+{
+    const struct kafka_key *verdict = find_verdict(key);
+
+    return verdict != NULL && kafka_key_refuses(verdict, option_trim(value));
+}
+
 /* A few options are kept only so that DescribeConfigs can show them. */
 static void report_unused_option(const struct broker_options *options, const struct option_row *row,
                                  const struct option_source *source, struct buf *messages)

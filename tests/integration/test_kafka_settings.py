@@ -1,7 +1,7 @@
 """Every broker setting of Kafka 4.3 and every variable of its images is obeyed, reported once, or refused.
 
 The tables of docs/kafka-settings.md are what the daemon says about each name; --write updates them."""
-import re, sys
+import glob, re, sys
 from penstock import *
 
 PAGE = "broker/docs/kafka-settings.md"
@@ -115,4 +115,41 @@ def every_name_has_the_verdict_that_the_manual_gives():
         assert page == wanted, "%s is out of date: run this test with --write" % PAGE
 
 
-run(what_restricts_clients_is_refused, obeyed_variables_are_known, every_name_has_the_verdict_that_the_manual_gives)
+def store_as_kafka_does(broker, key, value):
+    """Appends a ConfigRecord to the metadata log of a stopped broker."""
+    with open(max(glob.glob(broker.dir + "/__cluster_metadata-0/*.log")), "r+b") as f:
+        log, end = f.read(), 0
+        while end < len(log) and struct.unpack_from(">i", log, end + 8)[0] > 0:
+            base, length, epoch = struct.unpack_from(">qii", log, end)
+            offset = base + struct.unpack_from(">i", log, end + 23)[0] + 1
+            end += 12 + length
+        config = b"\4" + b"".join(bytes([len(text) + 1]) + text.encode() for text in ("1", key, value)) + b"\0"  # of broker 1
+        added = batch([bytes([1, 4, 0]) + config], keys=[None], base_offset=offset)
+        f.seek(end)
+        f.write(added[:12] + struct.pack(">i", epoch) + added[16:])
+
+
+def a_security_setting_in_the_metadata_is_not_dropped():
+    key = "listener.name.plaintext.ssl.client.auth"
+    broker = Broker("stored", ["penstock.http.listener="]).start()
+    altered = subprocess.run([os.path.join(BUILD, "penstock"), "configs", "set", "-b", "127.0.0.1:%d" % broker.port, "-n", "1",
+                              "listener.name.plaintext.principal.builder.class=org.example.Names"], capture_output=True, text=True)
+    assert "Cannot update these configs dynamically" in altered.stderr, altered
+    broker.stop()
+    store_as_kafka_does(broker, key, "required")
+    refused = subprocess.run(broker.command(), capture_output=True, text=True, timeout=60)
+    assert refused.returncode == 1 and "the metadata has %s=required" % key in refused.stderr, refused
+    broker.settings.append("ssl.client.auth=required")
+    broker.start().stop()
+
+
+def the_metadata_log_gets_a_snapshot_at_the_configured_size():
+    broker = Broker("snapshots", ["penstock.http.listener=", "metadata.log.max.record.bytes.between.snapshots=1"]).start()
+    assert broker.client().create_topic("t")[0] == 0
+    wait_for(lambda: glob.glob(broker.dir + "/__cluster_metadata-0/*.checkpoint"), "a snapshot")
+    assert broker.restart().client().fetch("t", 0)[0] == 0
+    broker.stop()
+
+
+run(what_restricts_clients_is_refused, obeyed_variables_are_known, every_name_has_the_verdict_that_the_manual_gives,
+    a_security_setting_in_the_metadata_is_not_dropped, the_metadata_log_gets_a_snapshot_at_the_configured_size)
