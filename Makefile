@@ -46,33 +46,31 @@ TEST_LIBS   := -lcmocka -ljansson
 # librdkafka's mock cluster, for the one test that uses it; without the package that test skips itself
 MOCK_LIBS   := $(if $(wildcard /usr/include/librdkafka/rdkafka_mock.h),-lrdkafka)
 
-# --- sources: a new file in one of these folders is found by itself ---
+# --- sources: a new file below one of these folders is found automatically ---
+sources = $(sort $(shell find $(1) -name '$(or $(2),*).c'))
 SCHEMAS      := $(wildcard protocol/schema/*.msg)
 GEN_HEADERS  := $(patsubst protocol/schema/%.msg,$(GEN)/msg/%.h,$(SCHEMAS))
 GEN_SOURCES  := $(patsubst protocol/schema/%.msg,$(GEN)/msg/%.c,$(SCHEMAS))
-COMMON_SRC   := $(wildcard common/*.c)
-PROTOCOL_SRC := $(filter-out protocol/msgc.c,$(wildcard protocol/*.c))
-BROKER_SRC   := $(filter-out broker/main.c,$(wildcard broker/*.c broker/*/*.c))
-# connections to other brokers: for the library, and for the daemon
-LINK_SRC     := $(wildcard client/link/*.c)
-CLIENT_SRC   := $(wildcard client/*.c client/group/*.c)
-CLI_SRC      := $(wildcard client/cli/*.c)
+COMMON_SRC   := $(call sources,common)
+PROTOCOL_SRC := $(filter-out protocol/msgc.c,$(call sources,protocol))
+BROKER_SRC   := $(filter-out broker/main.c,$(call sources,broker))
+CLIENT_SRC   := $(filter-out client/cli/%,$(call sources,client))
+CLI_SRC      := $(call sources,client/cli)
 SUPPORT_SRC  := $(wildcard tests/support/*.c)
 # programs that test one part alone, and programs that test the library against a daemon they start
-UNIT_SRC     := $(wildcard tests/unit/test_*.c tests/unit/*/test_*.c tests/unit/*/*/test_*.c \
-                tests/integration/test_*.c)
+UNIT_SRC     := $(call sources,tests/unit tests/integration,test_*)
 FUZZ_SRC     := $(wildcard tests/fuzz/fuzz_*.c)
 # clang's libFuzzer has a main of its own; every other configuration replays the kept inputs
 FUZZ_MAIN    := $(if $(filter fuzz,$(CONFIG)),,tests/fuzz/replay.c)
 
 objects = $(patsubst %.c,$(BUILD)/%.o,$(1))
-BASE_OBJ     := $(call objects,$(COMMON_SRC) $(PROTOCOL_SRC) $(LINK_SRC)) $(patsubst %.c,%.o,$(GEN_SOURCES)) $(GEN)/schemas.o
+BASE_OBJ     := $(call objects,$(COMMON_SRC) $(PROTOCOL_SRC)) $(patsubst %.c,%.o,$(GEN_SOURCES)) $(GEN)/schemas.o
 BROKER_OBJ   := $(call objects,$(BROKER_SRC)) $(GEN)/console_files.o
 CLIENT_OBJ   := $(call objects,$(CLIENT_SRC))
 CLI_OBJ      := $(call objects,$(CLI_SRC))
 SUPPORT_OBJ  := $(call objects,$(SUPPORT_SRC))
 # parts of the command line that stand alone, for their unit tests
-CLI_TEST_OBJ := $(BUILD)/client/cli/when.o
+CLI_TEST_OBJ := $(BUILD)/client/cli/core/when.o
 FUZZ_OBJ     := $(call objects,tests/fuzz/fuzz.c $(FUZZ_MAIN))
 UNIT_BIN     := $(patsubst %.c,$(BUILD)/%,$(UNIT_SRC))
 FUZZ_BIN     := $(patsubst %.c,$(BUILD)/%,$(FUZZ_SRC))
@@ -118,11 +116,11 @@ $(GEN)/schemas.c: $(SCHEMAS) $(MSGC)
 	$(Q)$(MSGC) --list $@ $(SCHEMAS)
 
 # the page at / of the daemon's HTTP server, and what describes its API; packed
-CONSOLE := $(wildcard $(addprefix broker/console/*.,html css js svg)) broker/admin/openapi.json
-$(GEN)/console_files.c: $(CONSOLE) broker/console/embed.sh
+CONSOLE := $(wildcard $(addprefix broker/admin/console/*.,html css js svg)) broker/admin/rest/openapi.json
+$(GEN)/console_files.c: $(CONSOLE) broker/admin/console/embed.sh
 	@mkdir -p $(@D)
 	$(call say,PACK)
-	$(Q)broker/console/embed.sh $@ $(CONSOLE)
+	$(Q)broker/admin/console/embed.sh $@ $(CONSOLE)
 
 # the loggers that have a level of their own: the first parts of the names of all events
 $(GEN)/loggers.h: broker/main.c $(BROKER_SRC)
@@ -213,16 +211,16 @@ $(MANUALS) &: $(BUILD)/penstockd $(BUILD)/penstock $(wildcard conf/man/*) broker
 	$(call say,MAN)
 	$(Q)conf/man/make.sh $(BUILD) $(BUILD)/man
 
-# --- tests: every tests/unit/**/test_*.c and tests/integration/test_*.c is a program of its own ---
-$(BUILD)/tests/integration/test_client_mock: TEST_LIBS += $(MOCK_LIBS)
+# --- tests: every tests/unit/**/test_*.c and tests/integration/**/test_*.c is a program of its own ---
+$(BUILD)/tests/integration/library/test_client_mock: TEST_LIBS += $(MOCK_LIBS)
 
 TEST_OBJ = $(SUPPORT_OBJ) $(CLIENT_OBJ) $(CLI_TEST_OBJ)
 $(UNIT_BIN): $(BUILD)/%: $(BUILD)/%.o $(SUPPORT_OBJ) $(BROKER_LIB) $(BUILD)/client.objs $(BASE_LIB)
 	$(call say,LINK)
 	$(Q)$(CC) -o $@ $< $(TEST_OBJ) $(BROKER_LIB) $(BASE_LIB) $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 
-# as the daemon is linked: client/link stands without the rest of the library
-$(filter $(BUILD)/tests/unit/client/link/%,$(UNIT_BIN)): TEST_OBJ :=
+# as the daemon is linked: protocol/link stands without the rest of the library
+$(filter $(BUILD)/tests/unit/protocol/link/%,$(UNIT_BIN)): TEST_OBJ :=
 
 # crash simulations: workers run inline, in an order that a seed repeats
 SIM_BIN := $(filter $(BUILD)/tests/unit/sim/%,$(UNIT_BIN))
@@ -314,7 +312,7 @@ fuzz: ## fuzz every parser for FUZZ_SECONDS (60) each, with clang's libFuzzer
 
 .PHONY: lint-quick
 lint-quick: conf/penstock.properties.check
-	tests/lint/layers.sh
+	tests/lint/layers.py
 	tests/lint/modules.py
 	tests/lint/names.py
 

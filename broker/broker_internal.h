@@ -2,15 +2,15 @@
 #ifndef PENSTOCK_BROKER_BROKER_INTERNAL_H
 #define PENSTOCK_BROKER_BROKER_INTERNAL_H
 
-#include "broker/admin/admin.h"
 #include "broker/broker.h"
-#include "broker/cluster.h"
-#include "broker/config_rules.h"
-#include "broker/health.h"
-#include "broker/metadata_home.h"
-#include "broker/network.h"
-#include "broker/replicas.h"
-#include "broker/security/acl_authorizer.h"
+#include "broker/http/admin.h"
+#include "broker/reconfig/config_rules.h"
+#include "broker/security/acl/acl_authorizer.h"
+#include "broker/server/cluster.h"
+#include "broker/server/health.h"
+#include "broker/server/metadata_home.h"
+#include "broker/server/network.h"
+#include "broker/server/replicas.h"
 #include "broker/txn/outside.h"
 
 struct broker {

@@ -1,12 +1,12 @@
 /* penstockd: reads the command line, runs the broker, waits for signals. */
 #include "broker/broker.h"
-#include "broker/cmdline.h"
-#include "broker/environment.h"
-#include "broker/option_rules.h"
-#include "broker/restart_needed.h"
-#include "common/logger.h"
-#include "common/notify.h"
-#include "common/output.h"
+#include "broker/options/cmdline.h"
+#include "broker/options/environment.h"
+#include "broker/options/restart_needed.h"
+#include "broker/reconfig/option_rules.h"
+#include "common/os/logger.h"
+#include "common/os/notify.h"
+#include "common/os/output.h"
 
 #include <errno.h>
 #include <poll.h>

@@ -1,20 +1,20 @@
 #include "broker/broker_internal.h"
 
+#include "broker/group/core/offset_requests.h"
 #include "broker/group/kind.h"
-#include "broker/group/offset_requests.h"
-#include "broker/initial_users.h"
-#include "broker/leader_epochs.h"
-#include "broker/log/log_dir.h"
-#include "broker/log/log_manager.h"
+#include "broker/log/files/log_dir.h"
+#include "broker/log/manager/log_manager.h"
 #include "broker/metadata/metadata.h"
-#include "broker/option_rules.h"
+#include "broker/partition/replica_moves.h"
 #include "broker/quota/quotas.h"
-#include "broker/replica_moves.h"
-#include "broker/security/logins.h"
-#include "broker/stored_settings.h"
+#include "broker/reconfig/initial_users.h"
+#include "broker/reconfig/option_rules.h"
+#include "broker/reconfig/stored_settings.h"
+#include "broker/security/sasl/logins.h"
+#include "broker/server/leader_epochs.h"
 #include "broker/txn/kind.h"
 #include "broker/txn/txn_ask.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
 #include <semaphore.h>
@@ -84,11 +84,17 @@ static enum pst_status open_broker_metadata(struct broker *broker, struct buf *m
     return status;
 }
 
+static void report_dirs_again(void *dirs)
+{
+    replica_dirs_changed(dirs);
+}
+
 static enum pst_status start_moves(struct broker *broker)
 {
     struct replica_moves_settings settings = {.registry = broker->api.registry,
                                               .logs = broker->api.logs,
-                                              .dirs = &broker->replicas.dirs,
+                                              .move_failed = report_dirs_again,
+                                              .arg = &broker->replicas.dirs,
                                               .metadata = broker->api.metadata,
                                               .control = broker->api.control,
                                               .options = broker->options,

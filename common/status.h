@@ -1,6 +1,6 @@
 /* The one list of outcomes our own functions return.
  *
- * These are not Kafka's error codes; broker/api/error_map.c turns them into those. */
+ * These are not Kafka's error codes; broker/request/error_map.c turns them into those. */
 #ifndef PENSTOCK_COMMON_STATUS_H
 #define PENSTOCK_COMMON_STATUS_H
 

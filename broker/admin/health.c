@@ -1,7 +1,7 @@
 #include "broker/admin/health.h"
 
-#include "broker/admin/http_call.h"
-#include "broker/health.h"
+#include "broker/http/http_call.h"
+#include "broker/server/health.h"
 
 #define PLAIN_TEXT "text/plain; charset=utf-8"
 

@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_BROKER_ADMIN_ROUTES_H
 #define PENSTOCK_BROKER_ADMIN_ROUTES_H
 
-#include "broker/admin/http_call.h"
+#include "broker/http/http_call.h"
 
 const struct http_route *admin_routes(unsigned *ret_count);
 

@@ -1,9 +1,9 @@
 /* ApiVersions: the dispatch table, told to clients. */
-#include "broker/api/call.h"
 #include "broker/api/dispatch.h"
-#include "broker/api/forward.h"
-#include "broker/api/handlers.h"
 #include "broker/api/login.h"
+#include "broker/request/call.h"
+#include "broker/request/forward.h"
+#include "broker/request/handlers.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 

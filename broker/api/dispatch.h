@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_BROKER_API_DISPATCH_H
 #define PENSTOCK_BROKER_API_DISPATCH_H
 
-#include "broker/api/call.h"
+#include "broker/request/call.h"
 
 /* The rows in ascending order of their keys. */
 const struct api_row *dispatch_rows(unsigned *ret_count);

@@ -1,9 +1,9 @@
 #include "broker/api/kafka3_configs.h"
 
 #include "broker/metadata/metadata.h"
+#include "broker/partition/topic_config.h"
 #include "broker/security/audit.h"
-#include "broker/topic/topic_config.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/api.h"
 
 #include "msg/alter_configs.h"

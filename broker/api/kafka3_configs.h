@@ -6,7 +6,7 @@
 #ifndef PENSTOCK_BROKER_API_KAFKA3_CONFIGS_H
 #define PENSTOCK_BROKER_API_KAFKA3_CONFIGS_H
 
-#include "broker/api/call.h"
+#include "broker/request/call.h"
 
 /* Drops retired settings from call->request, raises segment.bytes to today's minimum, and logs both.  Does
  * nothing to requests other than CreateTopics, AlterConfigs and IncrementalAlterConfigs.  Loop thread. */

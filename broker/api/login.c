@@ -1,9 +1,9 @@
 #include "broker/api/login.h"
 
-#include "broker/api/handlers.h"
+#include "broker/request/handlers.h"
 #include "broker/security/audit.h"
 #include "broker/security/certificates.h"
-#include "broker/security/logins.h"
+#include "broker/security/sasl/logins.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 

@@ -9,7 +9,7 @@
 #ifndef PENSTOCK_BROKER_API_LOGIN_H
 #define PENSTOCK_BROKER_API_LOGIN_H
 
-#include "broker/api/session.h"
+#include "broker/request/session.h"
 
 /* Says who a new session is: nobody yet (session->login is set), the subject of its certificate, or
  * User:ANONYMOUS.  False: it cannot be served; the reason has been logged. */

@@ -1,9 +1,9 @@
 #include "broker/api/wished_topics.h"
 
-#include "broker/api/change_log.h"
-#include "broker/api/forward.h"
-#include "broker/options.h"
-#include "common/logger.h"
+#include "broker/options/options.h"
+#include "broker/request/change_log.h"
+#include "broker/request/forward.h"
+#include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 

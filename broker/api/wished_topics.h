@@ -3,8 +3,8 @@
 #ifndef PENSTOCK_BROKER_API_WISHED_TOPICS_H
 #define PENSTOCK_BROKER_API_WISHED_TOPICS_H
 
-#include "broker/api/call.h"
 #include "broker/metadata/metadata.h"
+#include "broker/request/call.h"
 
 /* Of the topics the names count.  done(call, errors) is called when the controller has answered, or has not
  * within a second; the metadata here may hold the topics a moment later, so clients have to ask again.  Any

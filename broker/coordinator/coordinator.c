@@ -1,7 +1,7 @@
 #include "broker/coordinator/coordinator_internal.h"
-#include "broker/metadata/image.h"
-#include "broker/options.h"
-#include "common/logger.h"
+#include "broker/metadata/image/image.h"
+#include "broker/options/options.h"
+#include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
 #include <stdio.h>

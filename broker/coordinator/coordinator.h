@@ -8,9 +8,9 @@
 #define PENSTOCK_BROKER_COORDINATOR_COORDINATOR_H
 
 #include "broker/coordinator/shard.h"
-#include "common/durations.h"
+#include "common/meter/durations.h"
+#include "common/os/workers.h"
 #include "common/status.h"
-#include "common/workers.h"
 
 struct coordinator;
 struct metadata;

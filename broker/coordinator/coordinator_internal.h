@@ -3,7 +3,7 @@
 #define PENSTOCK_BROKER_COORDINATOR_COORDINATOR_INTERNAL_H
 
 #include "broker/coordinator/coordinator.h"
-#include "broker/topic/partition.h"
+#include "broker/partition/partition.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

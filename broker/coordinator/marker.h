@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_BROKER_COORDINATOR_MARKER_H
 #define PENSTOCK_BROKER_COORDINATOR_MARKER_H
 
-#include "broker/topic/partition.h"
+#include "broker/partition/partition.h"
 #include "protocol/txn_marker.h"
 
 /* Appends the marker to the partition.  Blocks on the write.  With APPEND_OK, nobody may count on it before

@@ -13,11 +13,11 @@
 
 #include "common/arena.h"
 #include "common/buf.h"
-#include "common/clock.h"
 #include "common/heap.h"
 #include "common/list.h"
-#include "common/mailbox.h"
-#include "common/workers.h"
+#include "common/os/clock.h"
+#include "common/os/mailbox.h"
+#include "common/os/workers.h"
 #include "protocol/message.h"
 #include "protocol/record_batch.h"
 

@@ -2,11 +2,11 @@
 #include "broker/coordinator/coordinator_internal.h"
 #include "broker/coordinator/loader.h"
 #include "broker/log/log.h"
-#include "broker/metadata/image.h"
-#include "broker/options.h"
-#include "broker/topic/registry.h"
-#include "common/delay_point.h"
-#include "common/logger.h"
+#include "broker/metadata/image/image.h"
+#include "broker/options/options.h"
+#include "broker/partition/registry.h"
+#include "common/os/delay_point.h"
+#include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>

@@ -2,8 +2,8 @@
 #include "broker/coordinator/coordinator_internal.h"
 #include "broker/coordinator/marker.h"
 #include "broker/log/log.h"
-#include "broker/topic/registry.h"
-#include "common/logger.h"
+#include "broker/partition/registry.h"
+#include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
 #define PATIENCE_US 5000000 /* clients wait so long for other replicas: Kafka's offsets.commit.timeout.ms */

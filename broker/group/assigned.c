@@ -1,8 +1,8 @@
 #include "broker/group/assigned.h"
 
-#include "broker/group/consumer.h"
-#include "broker/group/consumer_group.h"
-#include "broker/metadata/image.h"
+#include "broker/group/consumer/consumer.h"
+#include "broker/group/consumer/consumer_group.h"
+#include "broker/metadata/image/image.h"
 #include "common/buf.h"
 #include "protocol/wire.h"
 

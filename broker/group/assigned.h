@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_BROKER_GROUP_ASSIGNED_H
 #define PENSTOCK_BROKER_GROUP_ASSIGNED_H
 
-#include "broker/group/partition_set.h"
+#include "broker/group/core/partition_set.h"
 
 struct group;
 struct metadata_image;

@@ -1,8 +1,8 @@
 #include "broker/group/group_requests.h"
 
-#include "broker/group/classic.h"
-#include "broker/group/offset_requests.h"
-#include "broker/options.h"
+#include "broker/group/classic/classic.h"
+#include "broker/group/core/offset_requests.h"
+#include "broker/options/options.h"
 #include "protocol/error_codes.h"
 
 #include "msg/describe_groups.h"

@@ -5,7 +5,7 @@
 #ifndef PENSTOCK_BROKER_GROUP_GROUP_REQUESTS_H
 #define PENSTOCK_BROKER_GROUP_GROUP_REQUESTS_H
 
-#include "broker/group/group.h"
+#include "broker/group/core/group.h"
 
 void group_join(struct shard *shard, struct shard_request *request);
 void group_sync(struct shard *shard, struct shard_request *request);

@@ -1,8 +1,8 @@
 #include "broker/group/group_survey.h"
 
 #include "broker/coordinator/visit.h"
-#include "broker/group/group.h"
-#include "broker/group/table.h"
+#include "broker/group/core/group.h"
+#include "broker/group/core/table.h"
 
 struct groups_visit {
     void (*fn)(void *arg, const struct group *group);

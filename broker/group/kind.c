@@ -1,10 +1,10 @@
 #include "broker/group/kind.h"
 
-#include "broker/group/classic.h"
-#include "broker/group/consumer.h"
-#include "broker/group/group.h"
-#include "broker/group/offset_requests.h"
-#include "broker/group/txn_offsets.h"
+#include "broker/group/classic/classic.h"
+#include "broker/group/consumer/consumer.h"
+#include "broker/group/core/group.h"
+#include "broker/group/core/offset_requests.h"
+#include "broker/group/core/txn_offsets.h"
 #include "protocol/wire.h"
 
 #include <stdlib.h>

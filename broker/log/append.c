@@ -1,8 +1,8 @@
 /* Appending what append_check.c let through: producers' sequences, offsets, the bytes, publication. */
 #include "broker/log/append.h"
 
+#include "broker/log/files/log_dir.h"
 #include "broker/log/landing.h"
-#include "broker/log/log_dir.h"
 #include "broker/log/log_internal.h"
 #include "common/bug.h"
 

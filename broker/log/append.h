@@ -2,8 +2,8 @@
 #ifndef PENSTOCK_BROKER_LOG_APPEND_H
 #define PENSTOCK_BROKER_LOG_APPEND_H
 
+#include "broker/log/files/producer_state.h"
 #include "broker/log/log.h"
-#include "broker/log/producer_state.h"
 #include "protocol/record_batch.h"
 
 struct append_batch {

@@ -1,7 +1,7 @@
 #include "broker/log/cut.h"
 
-#include "broker/log/listing.h"
-#include "common/logger.h"
+#include "broker/log/files/listing.h"
+#include "common/os/logger.h"
 
 #include <errno.h>
 #include <fcntl.h>

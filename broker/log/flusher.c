@@ -1,7 +1,7 @@
 /* Group commit: one fdatasync at a time per log serves everybody who waits for what it covers. */
-#include "broker/log/log_dir.h"
+#include "broker/log/files/log_dir.h"
+#include "broker/log/files/text_file.h"
 #include "broker/log/log_internal.h"
-#include "broker/log/text_file.h"
 
 #include <errno.h>
 #include <stdlib.h>

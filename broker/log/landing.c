@@ -1,8 +1,8 @@
 #include "broker/log/landing.h"
 
-#include "broker/log/log_dir.h"
+#include "broker/log/files/log_dir.h"
 #include "broker/log/log_internal.h"
-#include "common/mapped_copy.h"
+#include "common/os/mapped_copy.h"
 
 #include <stdalign.h>
 #include <sys/stat.h>

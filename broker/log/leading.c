@@ -1,6 +1,6 @@
 /* Who may append, and up to where all replicas have the records. */
 #include "broker/log/log_internal.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 
 #include <inttypes.h>
 

@@ -1,11 +1,11 @@
 #include "broker/log/log_internal.h"
 
-#include "broker/log/log_dir.h"
-#include "broker/log/partition_metadata.h"
-#include "broker/log/set_aside.h"
-#include "broker/log/trash.h"
+#include "broker/log/files/log_dir.h"
+#include "broker/log/files/partition_metadata.h"
+#include "broker/log/files/set_aside.h"
+#include "broker/log/files/trash.h"
 #include "broker/log/window_budget.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/record_batch.h"
 
 #include <errno.h>

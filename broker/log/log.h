@@ -8,22 +8,22 @@
 #ifndef PENSTOCK_BROKER_LOG_LOG_H
 #define PENSTOCK_BROKER_LOG_LOG_H
 
-#include "broker/log/log_types.h"
-#include "common/clock.h"
+#include "broker/log/files/log_types.h"
 #include "common/compress.h"
-#include "common/file_ops.h"
-#include "common/mailbox.h"
+#include "common/os/clock.h"
+#include "common/os/file_ops.h"
+#include "common/os/mailbox.h"
+#include "common/os/workers.h"
 #include "common/status.h"
 #include "common/uuid.h"
-#include "common/workers.h"
 
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 
 struct log;
-struct log_dir; /* broker/log/log_dir.h: one entry of log.dirs */
-struct trash;   /* broker/log/trash.h: what waits to be unlinked */
+struct log_dir; /* broker/log/files/log_dir.h: one entry of log.dirs */
+struct trash;   /* broker/log/files/trash.h: what waits to be unlinked */
 
 /* What a log needs of the outside; borrowed for its life. */
 struct log_env {

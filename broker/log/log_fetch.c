@@ -2,7 +2,7 @@
 #include "broker/log/log_fetch.h"
 
 #include "broker/log/log_internal.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 
 #include <stdlib.h>
 

@@ -6,11 +6,11 @@
 #define PENSTOCK_BROKER_LOG_LOG_INTERNAL_H
 
 #include "broker/log/append_rate.h"
-#include "broker/log/epoch_cache.h"
+#include "broker/log/files/epoch_cache.h"
+#include "broker/log/files/producer_state.h"
+#include "broker/log/files/segment.h"
 #include "broker/log/log.h"
 #include "broker/log/producer_marks.h"
-#include "broker/log/producer_state.h"
-#include "broker/log/segment.h"
 #include "broker/log/window.h"
 #include "broker/log/zero_credit.h"
 #include "common/list.h"

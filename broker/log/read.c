@@ -1,10 +1,10 @@
 /* Reading: slices by offset, offsets by time. */
-#include "broker/log/listing.h"
-#include "broker/log/log_dir.h"
+#include "broker/log/files/listing.h"
+#include "broker/log/files/log_dir.h"
 #include "broker/log/log_fetch.h"
 #include "broker/log/log_internal.h"
 #include "broker/log/repair.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/record_batch.h"
 
 #include <errno.h>

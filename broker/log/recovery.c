@@ -1,11 +1,11 @@
 /* Opening what a stop has left: trusting a clean one, verifying everything above the recovery point after any
  * other. */
-#include "broker/log/listing.h"
-#include "broker/log/log_dir.h"
+#include "broker/log/files/listing.h"
+#include "broker/log/files/log_dir.h"
+#include "broker/log/files/old_format.h"
 #include "broker/log/log_internal.h"
-#include "broker/log/old_format.h"
 #include "broker/log/swap.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/record_batch.h"
 
 #include <errno.h>

@@ -1,8 +1,8 @@
 #include "broker/log/repair.h"
 
-#include "broker/log/listing.h"
+#include "broker/log/files/listing.h"
+#include "broker/log/files/segment_reader.h"
 #include "broker/log/log_internal.h"
-#include "broker/log/segment_reader.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,9 +1,9 @@
 /* Giving up old segments, by time, by size, and below the log start. */
 #include "broker/log/retention.h"
 
-#include "broker/log/log_dir.h"
+#include "broker/log/files/log_dir.h"
 #include "broker/log/log_internal.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/record_batch.h"
 
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 /* Beginning a new segment, and what a worker has to do then: the old one is cut to its end, synced, and gets
  * its indexes and the producer snapshot. */
 #include "broker/log/log_internal.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 
 #include <limits.h>
 #include <stdlib.h>

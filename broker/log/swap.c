@@ -1,9 +1,9 @@
 #include "broker/log/swap.h"
 
-#include "broker/log/listing.h"
+#include "broker/log/files/listing.h"
+#include "broker/log/files/trash.h"
 #include "broker/log/log_internal.h"
-#include "broker/log/trash.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/record_batch.h"
 
 #include <dirent.h>

@@ -7,7 +7,7 @@
 #ifndef PENSTOCK_BROKER_LOG_SWAP_H
 #define PENSTOCK_BROKER_LOG_SWAP_H
 
-#include "common/file_ops.h"
+#include "common/os/file_ops.h"
 #include "common/status.h"
 
 #include <stdbool.h>

@@ -4,7 +4,7 @@
  * begins only when all before it is as it shall be.  A crash in between leaves more than was asked for, and
  * the last segment of all is always verified then. */
 #include "broker/log/cut.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 
 #include <errno.h>
 #include <fcntl.h>

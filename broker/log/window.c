@@ -1,6 +1,6 @@
 #include "broker/log/window.h"
 
-#include "broker/log/log_dir.h"
+#include "broker/log/files/log_dir.h"
 #include "broker/log/log_internal.h"
 #include "broker/log/window_budget.h"
 

@@ -15,8 +15,8 @@
 struct log;
 struct window;
 
-/* The mapped memory for this range of the active segment, to be accessed through common/mapped_copy.h only.
- * The page after the range is mapped too, for mapped_file_reaches.  NULL: use a write. */
+/* The mapped memory for this range of the active segment, to be accessed through common/os/mapped_copy.h
+ * only. The page after the range is mapped too, for mapped_file_reaches.  NULL: use a write. */
 uint8_t *window_place(const struct log *log, int64_t position, int64_t size_bytes);
 /* Returns once no worker is cutting the active segment to its end.  A write must call it first, under the
  * append_lock; a thread that may block also calls it before it takes that lock. */

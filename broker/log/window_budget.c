@@ -1,8 +1,8 @@
 #include "broker/log/window_budget.h"
 
 #include "broker/log/append_rate.h"
-#include "broker/log/open_files.h"
-#include "common/memory.h"
+#include "broker/log/files/open_files.h"
+#include "common/os/memory.h"
 
 #include <inttypes.h>
 #include <pthread.h>

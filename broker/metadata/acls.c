@@ -1,7 +1,7 @@
 /* Rules, codes and texts of the intents are those of Kafka's controller. */
 #include "broker/metadata/acls.h"
 
-#include "broker/metadata/image_entries.h"
+#include "broker/metadata/image/image_entries.h"
 #include "broker/metadata/md_local.h"
 #include "protocol/error_codes.h"
 

@@ -3,7 +3,7 @@
 #define PENSTOCK_BROKER_METADATA_ACLS_H
 
 #include "broker/metadata/metadata.h"
-#include "broker/security/acl.h"
+#include "protocol/acl.h"
 
 size_t metadata_acl_count(const struct metadata_image *image); /* any thread */
 

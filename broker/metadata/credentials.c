@@ -1,8 +1,8 @@
 #include "broker/metadata/credentials.h"
 
-#include "broker/metadata/image_entries.h"
+#include "broker/metadata/image/image_entries.h"
 #include "broker/metadata/md_local.h"
-#include "common/scram.h"
+#include "common/auth/scram.h"
 #include "protocol/error_codes.h"
 
 #include "msg/remove_user_scram_credential_record.h"

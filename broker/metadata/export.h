@@ -4,7 +4,7 @@
 #ifndef PENSTOCK_BROKER_METADATA_EXPORT_H
 #define PENSTOCK_BROKER_METADATA_EXPORT_H
 
-#include "broker/metadata/image.h"
+#include "broker/metadata/image/image.h"
 #include "common/buf.h"
 
 #define BOOTSTRAP_FILE "bootstrap.checkpoint"

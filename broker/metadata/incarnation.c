@@ -1,7 +1,7 @@
 #include "broker/metadata/incarnation.h"
 
 #include "common/buf.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 
 #include <fcntl.h>
 #include <inttypes.h>

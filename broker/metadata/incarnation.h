@@ -13,7 +13,7 @@
 #ifndef PENSTOCK_BROKER_METADATA_INCARNATION_H
 #define PENSTOCK_BROKER_METADATA_INCARNATION_H
 
-#include "common/file_ops.h"
+#include "common/os/file_ops.h"
 
 #include <stdbool.h>
 #include <stdint.h>

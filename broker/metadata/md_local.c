@@ -1,8 +1,8 @@
 #include "broker/metadata/md_local.h"
 
+#include "broker/metadata/image/replay.h"
 #include "broker/metadata/incarnation.h"
-#include "broker/metadata/replay.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch_builder.h"
 

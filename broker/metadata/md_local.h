@@ -4,9 +4,9 @@
 #ifndef PENSTOCK_BROKER_METADATA_MD_LOCAL_H
 #define PENSTOCK_BROKER_METADATA_MD_LOCAL_H
 
+#include "broker/metadata/image/record.h"
 #include "broker/metadata/md_log.h"
 #include "broker/metadata/metadata_internal.h"
-#include "broker/metadata/record.h"
 
 struct md_local {
     struct metadata md;

@@ -1,9 +1,9 @@
 #include "broker/metadata/md_log.h"
 
-#include "broker/log/epoch_cache.h"
-#include "broker/log/partition_metadata.h"
-#include "broker/metadata/snapshot_file.h"
-#include "common/logger.h"
+#include "broker/log/files/epoch_cache.h"
+#include "broker/log/files/partition_metadata.h"
+#include "broker/metadata/image/snapshot_file.h"
+#include "common/os/logger.h"
 
 #include <dirent.h>
 #include <errno.h>

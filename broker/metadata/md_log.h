@@ -4,8 +4,8 @@
 #ifndef PENSTOCK_BROKER_METADATA_MD_LOG_H
 #define PENSTOCK_BROKER_METADATA_MD_LOG_H
 
-#include "broker/metadata/md_batch.h"
-#include "common/file_ops.h"
+#include "broker/metadata/image/md_batch.h"
+#include "common/os/file_ops.h"
 #include "common/status.h"
 #include "common/str.h"
 

@@ -1,7 +1,7 @@
 #include "broker/metadata/md_quorum.h"
 
 #include "broker/metadata/incarnation.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
 #include <inttypes.h>

@@ -5,11 +5,11 @@
 #ifndef PENSTOCK_BROKER_METADATA_MD_QUORUM_H
 #define PENSTOCK_BROKER_METADATA_MD_QUORUM_H
 
+#include "broker/metadata/image/replay.h"
 #include "broker/metadata/metadata_internal.h"
 #include "broker/metadata/quorum_member.h"
 #include "broker/metadata/quorum_observer.h"
-#include "broker/metadata/replay.h"
-#include "common/workers.h"
+#include "common/os/workers.h"
 
 struct md_quorum;
 

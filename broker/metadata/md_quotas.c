@@ -1,7 +1,7 @@
 /* Client quotas.  Rules, codes and texts are those of Kafka's controller. */
 #include "broker/metadata/quotas.h"
 
-#include "broker/metadata/image_entries.h"
+#include "broker/metadata/image/image_entries.h"
 #include "broker/metadata/md_local.h"
 #include "protocol/error_codes.h"
 

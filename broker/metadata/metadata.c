@@ -2,7 +2,7 @@
 
 #include "broker/metadata/md_log.h"
 #include "common/bug.h"
-#include "common/delay_point.h"
+#include "common/os/delay_point.h"
 #include "protocol/error_codes.h"
 
 #include <stdio.h>

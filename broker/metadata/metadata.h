@@ -9,12 +9,12 @@
 #ifndef PENSTOCK_BROKER_METADATA_METADATA_H
 #define PENSTOCK_BROKER_METADATA_METADATA_H
 
-#include "broker/metadata/image.h"
-#include "broker/metadata/registration.h"
+#include "broker/metadata/image/image.h"
+#include "broker/metadata/image/registration.h"
 #include "common/arena.h"
-#include "common/clock.h"
-#include "common/file_ops.h"
 #include "common/list.h"
+#include "common/os/clock.h"
+#include "common/os/file_ops.h"
 #include "common/status.h"
 #include "common/str.h"
 #include "common/uuid.h"

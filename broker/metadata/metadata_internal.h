@@ -5,7 +5,7 @@
 #ifndef PENSTOCK_BROKER_METADATA_METADATA_INTERNAL_H
 #define PENSTOCK_BROKER_METADATA_METADATA_INTERNAL_H
 
-#include "broker/metadata/image_change.h"
+#include "broker/metadata/image/image_change.h"
 #include "broker/metadata/metadata.h"
 #include "common/buf.h"
 

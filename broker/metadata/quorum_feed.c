@@ -1,6 +1,6 @@
 #include "broker/metadata/md_quorum.h"
 
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/record_batch_builder.h"
 
 #include <dirent.h>

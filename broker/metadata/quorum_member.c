@@ -1,6 +1,6 @@
 #include "broker/metadata/quorum_member.h"
 
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 

@@ -5,8 +5,8 @@
 #ifndef PENSTOCK_BROKER_METADATA_QUORUM_MEMBER_H
 #define PENSTOCK_BROKER_METADATA_QUORUM_MEMBER_H
 
-#include "broker/metadata/registration.h"
-#include "broker/options.h"
+#include "broker/metadata/image/registration.h"
+#include "broker/options/options.h"
 #include "broker/peers/peers.h"
 
 struct member;

@@ -1,7 +1,7 @@
 #include "broker/metadata/quorum_observer.h"
 
-#include "broker/cluster_options.h"
-#include "common/logger.h"
+#include "broker/options/cluster_options.h"
+#include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 

@@ -5,7 +5,7 @@
 #define PENSTOCK_BROKER_METADATA_QUORUM_OBSERVER_H
 
 #include "broker/metadata/quorum_tail.h"
-#include "broker/options.h"
+#include "broker/options/options.h"
 #include "broker/peers/peers.h"
 #include "common/buf.h"
 

@@ -5,10 +5,10 @@
 #ifndef PENSTOCK_BROKER_METADATA_QUORUM_TAIL_H
 #define PENSTOCK_BROKER_METADATA_QUORUM_TAIL_H
 
-#include "broker/metadata/md_batch.h"
-#include "broker/metadata/snapshot_file.h"
-#include "client/link/frame_ref.h"
+#include "broker/metadata/image/md_batch.h"
+#include "broker/metadata/image/snapshot_file.h"
 #include "common/list.h"
+#include "protocol/link/frame_ref.h"
 
 #include "msg/fetch.h"
 

@@ -5,8 +5,8 @@
 #ifndef PENSTOCK_BROKER_NET_ADMISSION_H
 #define PENSTOCK_BROKER_NET_ADMISSION_H
 
-#include "broker/quota/rate.h"
-#include "common/clock.h"
+#include "common/meter/rate.h"
+#include "common/os/clock.h"
 #include "common/status.h"
 
 #include <stdbool.h>

@@ -1,7 +1,7 @@
 /* The life of connections: opened, served at the end of each turn, closed when idle or done. */
 #include "broker/net/conn_internal.h"
 #include "broker/net/loop_internal.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>

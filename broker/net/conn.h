@@ -8,10 +8,10 @@
 #include "broker/net/admission.h"
 #include "broker/net/frame_memory.h"
 #include "broker/net/loop.h"
-#include "broker/net/peer.h"
 #include "common/buf.h"
+#include "common/os/peer.h"
+#include "common/os/workers.h"
 #include "common/status.h"
-#include "common/workers.h"
 
 #include <netinet/in.h>
 #include <stdint.h>

@@ -6,7 +6,7 @@
 #include "broker/net/conn.h"
 #include "broker/net/listener.h"
 #include "common/list.h"
-#include "common/transport.h"
+#include "common/os/transport.h"
 
 #include <event2/event.h>
 #include <event2/event_struct.h>

@@ -1,9 +1,9 @@
 #include "broker/net/handshakes.h"
 
 #include "broker/net/loop_internal.h"
-#include "broker/net/peer.h"
 #include "common/buf.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
+#include "common/os/peer.h"
 #include "common/str.h"
 
 #include <errno.h>

@@ -8,10 +8,10 @@
 #define PENSTOCK_BROKER_NET_HANDSHAKES_H
 
 #include "broker/net/loop.h"
-#include "common/clock.h"
 #include "common/list.h"
+#include "common/os/clock.h"
+#include "common/os/transport.h"
 #include "common/status.h"
-#include "common/transport.h"
 
 #include <event2/event.h>
 #include <event2/event_struct.h>

@@ -6,8 +6,8 @@
 #define PENSTOCK_BROKER_NET_HEAP_TRIM_H
 
 #include "broker/net/loop.h"
-#include "common/clock.h"
-#include "common/workers.h"
+#include "common/os/clock.h"
+#include "common/os/workers.h"
 
 struct heap_trim {
     struct loop *loop;

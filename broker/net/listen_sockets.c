@@ -1,6 +1,6 @@
 #include "broker/net/listen_sockets.h"
 
-#include "common/congestion.h"
+#include "common/os/congestion.h"
 
 #include <errno.h>
 #include <netdb.h>

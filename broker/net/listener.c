@@ -1,8 +1,8 @@
 #include "broker/net/conn_internal.h"
 #include "broker/net/loop_internal.h"
-#include "common/congestion.h"
-#include "common/logger.h"
-#include "common/tls.h"
+#include "common/auth/tls.h"
+#include "common/os/congestion.h"
+#include "common/os/logger.h"
 
 #include <errno.h>
 #include <limits.h>

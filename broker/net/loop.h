@@ -5,9 +5,9 @@
 #ifndef PENSTOCK_BROKER_NET_LOOP_H
 #define PENSTOCK_BROKER_NET_LOOP_H
 
-#include "common/clock.h"
 #include "common/heap.h"
-#include "common/mailbox.h"
+#include "common/os/clock.h"
+#include "common/os/mailbox.h"
 #include "common/status.h"
 
 #include <stdbool.h>

@@ -3,7 +3,7 @@
 #include "broker/net/loop_internal.h"
 #include "common/bug.h"
 #include "common/bytes.h"
-#include "common/page_cache.h"
+#include "common/os/page_cache.h"
 
 #include <errno.h>
 #include <fcntl.h>

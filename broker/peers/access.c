@@ -1,11 +1,11 @@
 /* What the listeners of other nodes want of us: encryption, and a login. */
-#include "broker/listener_options.h"
-#include "broker/listeners.h"
+#include "broker/options/listener_options.h"
+#include "broker/options/listener_tls.h"
+#include "broker/options/listeners.h"
 #include "broker/peers/peers_internal.h"
 #include "broker/security/certificates.h"
-#include "broker/security/listener_tls.h"
+#include "common/auth/jaas.h"
 #include "common/bug.h"
-#include "common/jaas.h"
 
 #include <stdio.h>
 

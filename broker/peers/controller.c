@@ -1,5 +1,5 @@
 #include "broker/peers/peers_internal.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/message_error.h"

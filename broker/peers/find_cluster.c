@@ -1,6 +1,6 @@
-#include "broker/cluster_options.h"
+#include "broker/options/cluster_options.h"
 #include "broker/peers/peers_internal.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "msg/describe_cluster.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"

@@ -1,6 +1,6 @@
 #include "broker/peers/peers_internal.h"
-#include "client/link/versions.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
+#include "protocol/link/versions.h"
 
 #include <inttypes.h>
 #include <stdio.h>

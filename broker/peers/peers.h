@@ -1,13 +1,13 @@
 /* Connections of this broker to the other nodes of its cluster: brokers and controllers.
  *
- * One thread, a reactor of client/link, to which everything here belongs; "any thread" is said where others
+ * One thread, a reactor of protocol/link, to which everything here belongs; "any thread" is said where others
  * may call.  A request ends once, with its answer or an error, whatever happens to the connection. */
 #ifndef PENSTOCK_BROKER_PEERS_PEERS_H
 #define PENSTOCK_BROKER_PEERS_PEERS_H
 
-#include "broker/options.h"
-#include "client/link/exchange.h"
-#include "client/link/reactor.h"
+#include "broker/options/options.h"
+#include "protocol/link/exchange.h"
+#include "protocol/link/reactor.h"
 
 struct certificates;
 struct peers;

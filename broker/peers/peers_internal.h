@@ -3,10 +3,10 @@
 #define PENSTOCK_BROKER_PEERS_PEERS_INTERNAL_H
 
 #include "broker/peers/peers.h"
-#include "client/link/channel.h"
-#include "client/link/versions.h"
 #include "common/hashmap.h"
 #include "protocol/api.h"
+#include "protocol/link/channel.h"
+#include "protocol/link/versions.h"
 
 #include "msg/api_versions.h"
 

@@ -1,7 +1,7 @@
 #include "broker/quota/buckets.h"
 
-#include "broker/quota/token_bucket.h"
 #include "common/hashmap.h"
+#include "common/meter/token_bucket.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

@@ -7,7 +7,7 @@
 #define PENSTOCK_BROKER_QUOTA_BUCKETS_H
 
 #include "broker/quota/limits.h"
-#include "broker/quota/rate.h"
+#include "common/meter/rate.h"
 
 #include <stdbool.h>
 

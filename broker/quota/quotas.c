@@ -1,7 +1,7 @@
 #include "broker/quota/quotas.h"
 
 #include "broker/quota/buckets.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

@@ -9,11 +9,11 @@
 #ifndef PENSTOCK_BROKER_QUOTA_QUOTAS_H
 #define PENSTOCK_BROKER_QUOTA_QUOTAS_H
 
-#include "broker/metadata/image.h"
-#include "broker/options.h"
+#include "broker/metadata/image/image.h"
+#include "broker/options/options.h"
 #include "broker/quota/limits.h"
 #include "broker/security/principal.h"
-#include "common/clock.h"
+#include "common/os/clock.h"
 
 #include <sys/socket.h>
 

@@ -1,11 +1,11 @@
 #include "broker/replication/fetcher.h"
 
 #include "broker/metadata/metadata.h"
+#include "broker/partition/registry.h"
 #include "broker/peers/peers.h"
 #include "broker/replication/followed.h"
 #include "broker/replication/limits.h"
-#include "broker/topic/registry.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "protocol/offset_times.h"

@@ -10,10 +10,10 @@
 #ifndef PENSTOCK_BROKER_REPLICATION_FETCHER_H
 #define PENSTOCK_BROKER_REPLICATION_FETCHER_H
 
-#include "broker/options.h"
-#include "common/clock.h"
+#include "broker/options/options.h"
+#include "common/os/clock.h"
+#include "common/os/workers.h"
 #include "common/uuid.h"
-#include "common/workers.h"
 
 #include <stdatomic.h>
 #include <stdint.h>

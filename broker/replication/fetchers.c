@@ -2,7 +2,7 @@
 
 #include "broker/metadata/metadata.h"
 #include "broker/replication/repairs.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 
 #include <stdlib.h>
 

@@ -4,7 +4,7 @@
 #ifndef PENSTOCK_BROKER_REPLICATION_FOLLOWED_H
 #define PENSTOCK_BROKER_REPLICATION_FOLLOWED_H
 
-#include "broker/topic/partition.h"
+#include "broker/partition/partition.h"
 #include "common/hashmap.h"
 #include "common/list.h"
 #include "common/uuid.h"

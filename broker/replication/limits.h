@@ -6,10 +6,10 @@
 #ifndef PENSTOCK_BROKER_REPLICATION_LIMITS_H
 #define PENSTOCK_BROKER_REPLICATION_LIMITS_H
 
-#include "broker/options.h"
-#include "broker/topic/partition.h"
-#include "common/clock.h"
-#include "common/pace.h"
+#include "broker/options/options.h"
+#include "broker/partition/partition.h"
+#include "common/meter/pace.h"
+#include "common/os/clock.h"
 
 #include <pthread.h>
 

@@ -2,9 +2,9 @@
 
 #include "broker/log/repair.h"
 #include "broker/metadata/metadata.h"
+#include "broker/partition/registry.h"
 #include "broker/peers/peers.h"
-#include "broker/topic/registry.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 

@@ -1,7 +1,7 @@
 #include "broker/security/audit.h"
 
-#include "common/clock.h"
-#include "common/logger.h"
+#include "common/os/clock.h"
+#include "common/os/logger.h"
 
 #include <stdarg.h>
 #include <stdio.h>

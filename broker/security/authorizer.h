@@ -4,8 +4,8 @@
 #ifndef PENSTOCK_BROKER_SECURITY_AUTHORIZER_H
 #define PENSTOCK_BROKER_SECURITY_AUTHORIZER_H
 
-#include "broker/security/acl.h"
 #include "broker/security/principal.h"
+#include "protocol/acl.h"
 
 #include <stdbool.h>
 #include <stdint.h>

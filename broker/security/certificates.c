@@ -1,13 +1,13 @@
 #include "broker/security/certificates.h"
 
-#include "broker/cluster_options.h"
-#include "broker/listener_options.h"
-#include "broker/security/listener_tls.h"
+#include "broker/options/cluster_options.h"
+#include "broker/options/listener_options.h"
+#include "broker/options/listener_tls.h"
 #include "broker/security/principal_rules.h"
 #include "broker/security/successor.h"
+#include "common/auth/tls_name.h"
 #include "common/bug.h"
-#include "common/logger.h"
-#include "common/tls_name.h"
+#include "common/os/logger.h"
 
 #include <inttypes.h>
 #include <pthread.h>

@@ -8,11 +8,11 @@
 #ifndef PENSTOCK_BROKER_SECURITY_CERTIFICATES_H
 #define PENSTOCK_BROKER_SECURITY_CERTIFICATES_H
 
-#include "broker/listeners.h"
-#include "broker/options.h"
-#include "common/clock.h"
-#include "common/tls.h"
-#include "common/workers.h"
+#include "broker/options/listeners.h"
+#include "broker/options/options.h"
+#include "common/auth/tls.h"
+#include "common/os/clock.h"
+#include "common/os/workers.h"
 
 struct certificates;
 

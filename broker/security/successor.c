@@ -1,6 +1,6 @@
 #include "broker/security/successor.h"
 
-#include "common/tls_name.h"
+#include "common/auth/tls_name.h"
 
 #include <openssl/x509v3.h>
 

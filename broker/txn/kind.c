@@ -1,9 +1,9 @@
 #include "broker/txn/kind.h"
 
-#include "broker/options.h"
+#include "broker/options/options.h"
 #include "broker/txn/markers.h"
 #include "broker/txn/requests.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/error_codes.h"
 #include "protocol/wire.h"
 

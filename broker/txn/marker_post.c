@@ -2,7 +2,7 @@
 
 #include "broker/peers/peers.h"
 #include "common/arena.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 

@@ -1,9 +1,9 @@
 #include "broker/txn/outside.h"
 
-#include "broker/metadata/image.h"
-#include "broker/topic/registry.h"
+#include "broker/metadata/image/image.h"
+#include "broker/partition/registry.h"
 #include "broker/txn/markers.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>

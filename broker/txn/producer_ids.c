@@ -1,8 +1,8 @@
 #include "broker/txn/producer_ids.h"
 
 #include "broker/metadata/metadata.h"
-#include "common/logger.h"
-#include "common/workers.h"
+#include "common/os/logger.h"
+#include "common/os/workers.h"
 #include "protocol/error_codes.h"
 
 #include <pthread.h>

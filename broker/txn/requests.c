@@ -1,9 +1,9 @@
 #include "broker/txn/requests.h"
 
-#include "broker/metadata/image.h"
-#include "broker/options.h"
+#include "broker/metadata/image/image.h"
+#include "broker/options/options.h"
 #include "broker/txn/markers.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
 #include "msg/end_txn.h"

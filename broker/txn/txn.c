@@ -1,6 +1,6 @@
 #include "broker/txn/txn.h"
 
-#include "broker/metadata/image.h"
+#include "broker/metadata/image/image.h"
 #include "protocol/error_codes.h"
 
 #include "msg/transaction_log.h"

@@ -1,9 +1,9 @@
 #include "broker/txn/txn_ask.h"
 
 #include "broker/metadata/metadata.h"
-#include "broker/options.h"
+#include "broker/options/options.h"
 #include "broker/peers/peers.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 

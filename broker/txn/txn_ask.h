@@ -9,7 +9,7 @@
 
 #include "broker/coordinator/coordinator.h"
 #include "broker/txn/requests.h"
-#include "client/link/reactor.h"
+#include "protocol/link/reactor.h"
 
 struct broker_options;
 struct metadata;

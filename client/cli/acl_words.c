@@ -1,8 +1,8 @@
 #include "client/cli/acls.h"
-#include "client/cli/json_line.h"
-#include "client/cli/print.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
 
-#include "broker/net/peer.h"
+#include "common/os/peer.h"
 #include "common/str.h"
 #include "protocol/error_codes.h"
 

@@ -1,6 +1,6 @@
 /* penstock acls: who may do what. */
 #include "client/cli/acls.h"
-#include "client/cli/json_line.h"
+#include "client/cli/core/json_line.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -4,7 +4,7 @@
 #ifndef PENSTOCK_CLIENT_CLI_ACLS_H
 #define PENSTOCK_CLIENT_CLI_ACLS_H
 
-#include "client/cli/cli.h"
+#include "client/cli/core/cli.h"
 #include "common/buf.h"
 
 struct acls {

@@ -1,9 +1,9 @@
 /* penstock acls check: asks the broker for its entries, and the broker's own code what they come to. */
 #include "client/cli/acls.h"
-#include "client/cli/json_line.h"
-#include "client/cli/print.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
 
-#include "broker/security/acl_rules.h"
+#include "broker/security/acl/acl_rules.h"
 #include "protocol/error_codes.h"
 
 #include <string.h>

@@ -1,15 +1,15 @@
 /* penstock certs: an authority of one's own, and what brokers and clients need to talk encrypted. */
-#include "client/cli/cli.h"
-#include "client/cli/json_line.h"
-#include "client/cli/print.h"
+#include "client/cli/core/cli.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
 
-#include "client/cli/client_files.h"
-#include "client/cli/issuer.h"
-#include "client/cli/offline_user.h"
-#include "client/cli/ownership.h"
-#include "client/cli/password.h"
-#include "common/file_ops.h"
-#include "common/scram.h"
+#include "client/cli/core/client_files.h"
+#include "client/cli/core/issuer.h"
+#include "client/cli/core/ownership.h"
+#include "client/cli/core/password.h"
+#include "client/cli/offline/offline_user.h"
+#include "common/auth/scram.h"
+#include "common/os/file_ops.h"
 #include "common/str.h"
 
 #include <arpa/inet.h>

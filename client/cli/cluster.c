@@ -1,9 +1,9 @@
 /* penstock cluster: ping, describe, status, api-versions, promote. */
-#include "client/cli/cli.h"
 #include "client/cli/cluster_status.h"
-#include "client/cli/json_line.h"
-#include "client/cli/print.h"
-#include "client/cli/promote.h"
+#include "client/cli/core/cli.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
+#include "client/cli/offline/promote.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 #include "client/cli/cluster_status.h"
 
-#include "client/cli/json_line.h"
-#include "client/cli/print.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
 #include "protocol/error_codes.h"
 
 #include <inttypes.h>

@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_CLIENT_CLI_CLUSTER_STATUS_H
 #define PENSTOCK_CLIENT_CLI_CLUSTER_STATUS_H
 
-#include "client/cli/cli.h"
+#include "client/cli/core/cli.h"
 #include "protocol/health_report.h"
 
 /* Returns the exit code: CLI_FAILED where the cluster is degraded or cannot be reached, else CLI_OK. */

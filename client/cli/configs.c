@@ -1,7 +1,7 @@
 /* penstock configs: describe and alter the settings of topics and brokers. */
-#include "client/cli/cli.h"
-#include "client/cli/json_line.h"
-#include "client/cli/print.h"
+#include "client/cli/core/cli.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* penstock consume: records to standard output, of chosen partitions or as a member of a group. */
 #include "client/cli/consume.h"
-#include "client/cli/when.h"
-#include "common/output.h"
+#include "client/cli/core/when.h"
+#include "common/os/output.h"
 #include "protocol/error_codes.h"
 
 #include <errno.h>

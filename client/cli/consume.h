@@ -2,9 +2,9 @@
 #ifndef PENSTOCK_CLIENT_CLI_CONSUME_H
 #define PENSTOCK_CLIENT_CLI_CONSUME_H
 
-#include "client/cli/cli.h"
-#include "client/cli/outlet.h"
-#include "client/cli/printer.h"
+#include "client/cli/core/cli.h"
+#include "client/cli/core/outlet.h"
+#include "client/cli/core/printer.h"
 
 /* A partition being read. */
 struct part {

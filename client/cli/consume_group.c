@@ -1,6 +1,6 @@
 /* penstock consume as a member of a group. */
 #include "client/cli/consume.h"
-#include "client/cli/print.h"
+#include "client/cli/core/print.h"
 
 #include <string.h>
 #include <unistd.h>

@@ -1,6 +1,6 @@
 /* penstock consume: which partitions, from where to where. */
 #include "client/cli/consume.h"
-#include "client/cli/when.h"
+#include "client/cli/core/when.h"
 #include "common/str.h"
 
 #include <stdlib.h>

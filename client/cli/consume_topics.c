@@ -1,7 +1,7 @@
 /* penstock consume: topics that are not there, or no longer.  The client waits for them silently. */
 #include "client/cli/consume.h"
-#include "common/regex.h"
 #include "common/str.h"
+#include "common/text/regex.h"
 #include "protocol/error_codes.h"
 
 #include <string.h>

@@ -1,13 +1,13 @@
 /* penstock doctor: the way of a client to its broker, step by step, and what stands in it. */
-#include "client/cli/cli.h"
 #include "client/cli/cluster_status.h"
-#include "client/cli/json_line.h"
-#include "client/cli/print.h"
+#include "client/cli/core/cli.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
 
-#include "client/cli/port.h"
-#include "client/link/address.h"
+#include "client/cli/core/port.h"
 #include "common/str.h"
 #include "protocol/error_codes.h"
+#include "protocol/link/address.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -216,7 +216,7 @@ static bool check_protocol(struct doctor *doctor)
 
 /* ---- with the client's own settings ---- */
 
-/* What to do about the reasons of common/tls_reasons.c that do not say it themselves. */
+/* What to do about the reasons of common/auth/tls_reasons.c that do not say it themselves. */
 static const char *certificate_advice(const char *reason)
 {
     static const char *const advice[][2] = {

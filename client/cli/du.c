@@ -1,7 +1,7 @@
 /* penstock du: the space topics take, asked of a broker or counted in its directories. */
 #include "client/cli/du.h"
-#include "client/cli/json_line.h"
-#include "client/cli/print.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
 
 #include "common/hashmap.h"
 #include "common/str.h"

@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_CLIENT_CLI_DU_H
 #define PENSTOCK_CLIENT_CLI_DU_H
 
-#include "client/cli/cli.h"
+#include "client/cli/core/cli.h"
 
 /* In a column: "1.2 GB", or all digits. */
 void du_print_size(bool whole_bytes, uint64_t bytes);

@@ -1,7 +1,7 @@
 /* penstock du -l: the log directories of the brokers. */
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
 #include "client/cli/du.h"
-#include "client/cli/json_line.h"
-#include "client/cli/print.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -1,8 +1,8 @@
 /* penstock groups: list, describe, members, reset-offsets, delete-offsets, delete. */
 #include "client/cli/groups.h"
-#include "client/cli/json_line.h"
-#include "client/cli/print.h"
-#include "client/cli/when.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
+#include "client/cli/core/when.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_CLIENT_CLI_GROUPS_H
 #define PENSTOCK_CLIENT_CLI_GROUPS_H
 
-#include "client/cli/cli.h"
+#include "client/cli/core/cli.h"
 #include "protocol/offset_reset.h"
 
 #define GROUP_TOPICS_MAX 256

@@ -1,8 +1,8 @@
 /* penstock groups reset-offsets and delete-offsets. */
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/lines.h"
+#include "client/cli/core/print.h"
 #include "client/cli/groups.h"
-#include "client/cli/json_line.h"
-#include "client/cli/lines.h"
-#include "client/cli/print.h"
 #include "common/arena.h"
 #include "common/str.h"
 #include "protocol/error_codes.h"

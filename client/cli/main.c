@@ -1,6 +1,6 @@
 /* penstock: the command line, sub-commands in the manner of git. */
-#include "client/cli/cli.h"
-#include "common/output.h"
+#include "client/cli/core/cli.h"
+#include "common/os/output.h"
 
 #include <signal.h>
 #include <string.h>

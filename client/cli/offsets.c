@@ -1,9 +1,9 @@
 /* penstock offsets: where partitions begin and end, or what offset a time has.  penstock records: deletes
  * from the front. */
-#include "client/cli/cli.h"
-#include "client/cli/json_line.h"
-#include "client/cli/print.h"
-#include "client/cli/when.h"
+#include "client/cli/core/cli.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
+#include "client/cli/core/when.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* penstock perf: produce, consume, latency. */
-#include "client/cli/cli.h"
-#include "client/cli/json_line.h"
-#include "common/histogram.h"
+#include "client/cli/core/cli.h"
+#include "client/cli/core/json_line.h"
+#include "common/meter/histogram.h"
 
 #include <pthread.h>
 #include <signal.h>

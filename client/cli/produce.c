@@ -1,9 +1,9 @@
 /* penstock produce: standard input or files as records. */
-#include "client/cli/cli.h"
-#include "client/cli/escape.h"
-#include "client/cli/json_record.h"
-#include "client/cli/lines.h"
-#include "client/cli/print.h"
+#include "client/cli/core/cli.h"
+#include "client/cli/core/escape.h"
+#include "client/cli/core/json_record.h"
+#include "client/cli/core/lines.h"
+#include "client/cli/core/print.h"
 #include "protocol/error_codes.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* penstock quotas: how much clients may use up. */
-#include "client/cli/cli.h"
-#include "client/cli/json_line.h"
-#include "client/cli/print.h"
+#include "client/cli/core/cli.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
 
 #include "common/str.h"
 

@@ -1,7 +1,7 @@
 /* penstock topics: list, describe, create, delete, partitions. */
-#include "client/cli/cli.h"
-#include "client/cli/json_line.h"
-#include "client/cli/print.h"
+#include "client/cli/core/cli.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
 
 #include "protocol/error_codes.h"
 

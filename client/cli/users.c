@@ -1,13 +1,13 @@
 /* penstock users: who can log in with a password. */
-#include "client/cli/cli.h"
-#include "client/cli/client_files.h"
-#include "client/cli/json_line.h"
-#include "client/cli/print.h"
-#include "common/file_ops.h"
+#include "client/cli/core/cli.h"
+#include "client/cli/core/client_files.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
+#include "common/os/file_ops.h"
 
-#include "client/cli/offline_user.h"
-#include "client/cli/password.h"
-#include "common/scram.h"
+#include "client/cli/core/password.h"
+#include "client/cli/offline/offline_user.h"
+#include "common/auth/scram.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>

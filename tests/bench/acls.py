@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).resolve().parent.parent.parent
-sys.path.insert(0, str(ROOT / "tests/integration"))
+sys.path.insert(0, str(ROOT / "tests/integration/lib"))
 os.environ.setdefault("PENSTOCK_TMP", tempfile.mkdtemp(prefix="penstock-acls-"))
 from messages import ask  # noqa: E402
 from penstock import TMP, Broker, Client, batch  # noqa: E402

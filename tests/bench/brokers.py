@@ -3,7 +3,7 @@ import glob, os, platform, re, resource, shutil, signal, subprocess, sys, tempfi
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
-sys.path[:0] = [os.path.join(ROOT, "tests/integration"), os.path.join(ROOT, "tests/clients")]
+sys.path[:0] = [os.path.join(ROOT, "tests/integration/lib"), os.path.join(ROOT, "tests/clients")]
 import install, kafka, warm_memory
 from penstock import Client, Closed
 

@@ -13,7 +13,7 @@ from brokers import HERE, ROOT, Clock, Conditions, Penstock, Unavailable
 import kafka
 from tables import number, record, table
 
-POLL_S = 5  # as broker/console/api.js has it
+POLL_S = 5  # as broker/admin/console/api.js has it
 CHARTS = "series?names=written_bytes,read_bytes,produce_p99,flush_p99,errors,broker_errors,busy&minutes=60"
 SCREENS = {"nobody looks": [], "overview open": ["overview", CHARTS], "topics open, by size": ["overview", "topics?sort=-bytes&limit=100"]}
 TOPICS, PARTITIONS = 4000, 10

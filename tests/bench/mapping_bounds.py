@@ -10,7 +10,7 @@ import argparse, contextlib, glob, os, shutil, sys, time
 
 from tables import number, table
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "integration"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "integration/lib"))
 import penstock
 from file_systems import Disk, Unavailable, enter_mount_namespace
 from mapping import HTTP, appended_bytes, produce_to_all, segment_mappings

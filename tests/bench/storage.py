@@ -9,7 +9,7 @@ disk is measured (default: the place of temporary files)."""
 import argparse, functools, os, select, shutil, subprocess, sys, tempfile, threading, time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path[:0] = [os.path.join(ROOT, "tests", folder) for folder in ("integration", "clients")]
+sys.path[:0] = [os.path.join(ROOT, "tests", folder) for folder in ("integration/lib", "clients")]
 import install, penstock
 from brokers import Clock
 from kafka import Kafka

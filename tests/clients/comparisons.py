@@ -4,7 +4,7 @@ import concurrent.futures, gzip, json, os, re, subprocess, sys, tempfile
 from install import INSTALL, Failure, java
 from kafka import Kafka
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../integration"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../integration/lib"))
 import permissions
 import questions
 

@@ -2,7 +2,7 @@
 import os, subprocess, sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(os.path.dirname(HERE), "integration"))
+sys.path.insert(0, os.path.join(os.path.dirname(HERE), "integration/lib"))
 from groups import GroupClient
 from install import Failure, INSTALL, go, java, python, tail
 from members import SETTINGS

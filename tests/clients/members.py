@@ -2,7 +2,7 @@
 import json, os, signal, subprocess, sys, threading, time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(os.path.dirname(HERE), "integration"))
+sys.path.insert(0, os.path.join(os.path.dirname(HERE), "integration/lib"))
 from consumer_protocol import ConsumerClient
 from install import CACHE, Failure, INSTALL, go, java_client, node, python
 import penstock

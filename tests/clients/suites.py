@@ -2,7 +2,7 @@
 import os, random, re, shutil, struct, subprocess, sys, tempfile, time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(os.path.dirname(HERE), "integration"))
+sys.path.insert(0, os.path.join(os.path.dirname(HERE), "integration/lib"))
 import applications
 import cleaners
 import comparisons
@@ -469,12 +469,13 @@ def apache_kafka(suite):
         arguments = [sys.executable, script] if os.path.exists(script) else [program]
         if command(arguments, suite.log, PROGRAM_SECONDS, suite.scratch,
                    {"PENSTOCK_TEST_BOOTSTRAP": address(kafka), "PENSTOCK_BUILD": penstock.BUILD,
-                    "PENSTOCK_TMP": suite.scratch}) != 0:
+                    "PENSTOCK_TMP": suite.scratch, "PYTHONPATH": os.path.dirname(penstock.__file__)}) != 0:
             raise Failure(tail(suite.log))
 
     try:
         kafka.start()
-        for name in ("test_client_producer", "test_client_consumer", "test_client_group", "test_client_admin", "test_cli"):
+        for name in ("library/test_client_producer", "library/test_client_consumer", "library/test_client_group",
+                     "library/test_client_admin", "cli/test_cli"):
             suite.test(name, try_program, name)
         mixed_groups(suite, address(kafka))
     finally:

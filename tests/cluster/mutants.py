@@ -31,7 +31,7 @@ class Mutant(NamedTuple):
 LOSS = r"error 45|were acknowledged|was acknowledged|are lost|was committed|log differs"
 MUTANTS = {
     "Produce reads the role after the append": Mutant(
-        "move_leaders_delayed", "broker/api/produce.c", "wanted.replicated &= produce->acks == ACKS_ALL;",
+        "move_leaders_delayed", "broker/api/data/produce.c", "wanted.replicated &= produce->acks == ACKS_ALL;",
         "wanted.replicated &= produce->acks == ACKS_ALL && %s;" % HAS_FOLLOWERS, LOSS),
     "a coordinator reads the role after the append": Mutant(
         "move_leaders_delayed", "broker/coordinator/slot_log.c", "promise = partition_promise_of(append);",
@@ -47,19 +47,19 @@ MUTANTS = {
         "member->incarnation = (struct uuid){{1, (uint8_t)member->settings.node_id}};", LOSS,
         ("body->want_shut_down = member->is_leaving;", "body->want_fence |= member->is_leaving;")),  # else it could never come back
     "a new disk stays empty": Mutant(
-        "empty_disk", "broker/log/log_loading.c", "return manager->env.replicated && log_manager_is_complete(manager);", "return false;",
+        "empty_disk", "broker/log/manager/log_loading.c", "return manager->env.replicated && log_manager_is_complete(manager);", "return false;",
         "to be in sync"),
     "a clean shutdown counts although the logs are shorter": Mutant(
-        "outage_damaged_after_stop", "broker/replicas.c", "if (loss == LOG_LOSS_NONE ||", "if (true ||", LOSS),
+        "outage_damaged_after_stop", "broker/server/replicas.c", "if (loss == LOG_LOSS_NONE ||", "if (true ||", LOSS),
     "a clean shutdown counts although partitions are missing": Mutant(
-        "outage_removed_partitions", "broker/replicas.c", "if (loss == LOG_LOSS_NONE ||",
+        "outage_removed_partitions", "broker/server/replicas.c", "if (loss == LOG_LOSS_NONE ||",
         "if (loss == LOG_LOSS_NONE || loss == LOG_LOSS_FOLDER ||", LOSS),
     "a replica leads although it cannot be opened": Mutant(
-        "outage_unreadable_partitions", "broker/replica_marks.c", "if (condition->is_unopened)", "if (false)", "cannot open"),
+        "outage_unreadable_partitions", "broker/partition/replica_marks.c", "if (condition->is_unopened)", "if (false)", "cannot open"),
     "a leader with a full disk stays": Mutant(
-        "full_disk", "broker/replica_marks.c", "(!condition->is_full && !condition->is_damaged)", "!condition->is_damaged", "are full"),
+        "full_disk", "broker/partition/replica_marks.c", "(!condition->is_full && !condition->is_damaged)", "!condition->is_damaged", "are full"),
     "a damaged batch is not repaired": Mutant(
-        "damaged_batch", "broker/api/fetch.c", "log_suspect(log, part->want->offset, false);", "", "the repair of"),
+        "damaged_batch", "broker/api/data/fetch.c", "log_suspect(log, part->want->offset, false);", "", "the repair of"),
 }
 
 

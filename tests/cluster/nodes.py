@@ -10,7 +10,7 @@ import time
 from collections.abc import Iterable
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(os.path.dirname(HERE), name) for name in ("clients", "integration")]
+sys.path[:0] = [os.path.join(os.path.dirname(HERE), name) for name in ("clients", "integration/lib")]
 
 import kafka  # noqa: E402
 import penstock  # noqa: E402

@@ -6,7 +6,7 @@ from nodes import Cluster, eventually
 from groups import GroupClient
 from penstock import batch, run
 from routes import Routes
-from test_metrics import scrape
+from metrics import scrape
 from test_views import Node
 
 GROUPS = []  # two that broker 1 coordinates: they ask for the same partitions

@@ -11,7 +11,7 @@ import nodes
 from nodes import Cluster, eventually
 from penstock import BUILD, batch, run
 from http_api import HttpBroker
-from test_metrics import scrape
+from metrics import scrape
 
 TOOLS = "org.apache.kafka.tools."
 MISSING = 3

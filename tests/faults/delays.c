@@ -1,4 +1,4 @@
-/* The delay points of penstockd-faults (common/delay_point.h).
+/* The delay points of penstockd-faults (common/os/delay_point.h).
  *
  * $PENSTOCK_DELAYS is a list, separated by commas or spaces, of
  *
@@ -9,7 +9,7 @@
  * milliseconds, at PERCENT of its visits (default 100).  The seed and the number of the visit decide the
  * length, so a seed gives each point the same series of delays in every run.  A bad list ends the daemon with
  * status 2. */
-#include "common/delay_point.h"
+#include "common/os/delay_point.h"
 #include "tests/sim/dice.h"
 
 #include <ctype.h>

@@ -8,7 +8,7 @@
  * fails with ERROR (EIO, ENOSPC, ...), after PASS calls that did not; or the daemon kills itself there, when
  * ERROR is KILL; or the call waits for another order, when it is HOLD.  An empty line: everything works. */
 #include "common/bug.h"
-#include "common/file_ops.h"
+#include "common/os/file_ops.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,10 +1,10 @@
 /* Keys and certificates as operators and clients hand them to us: PEM text, Java's key stores, names.
  *
  * Input: one of p (PEM), j (JKS), n (a name in DER), then the bytes. */
+#include "common/auth/jks.h"
+#include "common/auth/tls_name.h"
+#include "common/auth/tls_store.h"
 #include "common/bug.h"
-#include "common/jks.h"
-#include "common/tls_name.h"
-#include "common/tls_store.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <openssl/err.h>

@@ -2,14 +2,14 @@
  * is accepted must be accepted again as it is printed.
  *
  * Input: one byte says for whom, the rest is a properties file. */
-#include "broker/config_providers.h"
-#include "broker/listener_options.h"
-#include "broker/listeners.h"
-#include "broker/option_rules.h"
-#include "broker/topic/topic_config.h"
-#include "client/config.h"
+#include "broker/options/config_providers.h"
+#include "broker/options/listener_options.h"
+#include "broker/options/listeners.h"
+#include "broker/partition/topic_config.h"
+#include "broker/reconfig/option_rules.h"
+#include "client/core/config.h"
 #include "common/bug.h"
-#include "common/properties.h"
+#include "common/text/properties.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <stdlib.h>

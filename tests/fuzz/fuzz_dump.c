@@ -1,7 +1,7 @@
 /* penstock dump, the tool for files that are suspect: any bytes under any name of a data directory.
  *
  * Input: one byte says which name, another the options, the rest is the file. */
-#include "client/cli/cli.h"
+#include "client/cli/core/cli.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/temp_dir.h"

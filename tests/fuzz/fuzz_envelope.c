@@ -7,7 +7,7 @@
 #include "broker/metadata/metadata.h"
 #include "broker/peers/peers.h"
 #include "common/bug.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/error_codes.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/api_stage.h"

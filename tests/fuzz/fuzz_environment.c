@@ -3,11 +3,11 @@
  *
  * Input: NAME=VALUE lines, an empty line, and the content of every mounted file that the variables may name.
  */
-#include "broker/environment.h"
-#include "broker/jaas_file.h"
-#include "broker/option_rules.h"
+#include "broker/options/environment.h"
+#include "broker/options/jaas_file.h"
+#include "broker/reconfig/option_rules.h"
+#include "common/auth/jaas.h"
 #include "common/bug.h"
-#include "common/jaas.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <stdio.h>

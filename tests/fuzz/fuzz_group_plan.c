@@ -2,8 +2,8 @@
  *
  * Input: one byte for the strategy and the number of partitions of every topic, then a part for each member:
  * its subscription.  What comes out must be assignments that can be read, each partition at most once. */
-#include "client/group/consumer_protocol.h"
-#include "client/group/plan.h"
+#include "client/assignor/consumer_protocol.h"
+#include "client/assignor/plan.h"
 #include "common/bug.h"
 #include "protocol/message.h"
 #include "tests/fuzz/fuzz.h"

@@ -2,7 +2,7 @@
  * needed.
  *
  * Input: the answer. */
-#include "client/token_endpoint.h"
+#include "client/oauth/token_endpoint.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 

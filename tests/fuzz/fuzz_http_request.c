@@ -2,7 +2,7 @@
  * again when they are written anew.
  *
  * Input: path and query, as "/api/v1/topics/a%2Fb/settings?find=x+y&limit=3". */
-#include "broker/admin/http_path.h"
+#include "broker/http/http_path.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -10,10 +10,10 @@
  *     any other: to that broker, unchanged
  *
  * With a, u, n and o, the target adds Content-Length and "Connection: close" after the request line. */
-#include "broker/admin/http.h"
 #include "broker/broker_internal.h"
+#include "broker/http/http.h"
 #include "common/bug.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/temp_dir.h"
 

@@ -1,9 +1,9 @@
 /* An identity provider's response to the daemon's request for token keys: a key set, or a redirect.
  *
  * Input: the response. */
-#include "broker/security/jwks.h"
+#include "broker/security/sasl/jwks.h"
 #include "common/bug.h"
-#include "common/http_client.h"
+#include "common/http/http_client.h"
 #include "tests/fuzz/fuzz.h"
 
 /* A redirect must not be able to add lines to the next request. */

@@ -4,14 +4,14 @@
  * Input: parts, each one byte of enum event and the body of a response to the request that is under way
  * (Fetch 18 or ListOffsets 11).  The partition is "t"-0 with topic id 01 00 ..., in leader epoch 0.  Batches
  * get the CRC they need. This file stands in for broker/peers. */
-#include "broker/metadata/image.h"
+#include "broker/metadata/image/image.h"
 #include "broker/metadata/metadata.h"
+#include "broker/partition/registry.h"
 #include "broker/peers/peers.h"
 #include "broker/replication/fetcher.h"
 #include "broker/replication/limits.h"
-#include "broker/topic/registry.h"
 #include "common/bug.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/api.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/log_fixture.h"

@@ -3,7 +3,7 @@
  * next start, also when it has been compacted.
  *
  * Input: flags, recovery point, then files: kind and base offset (one byte each), int16 length, bytes. */
-#include "broker/log/compaction.h"
+#include "broker/log/compaction/compaction.h"
 #include "broker/log/log_internal.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"

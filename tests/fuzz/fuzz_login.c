@@ -1,10 +1,10 @@
 /* What strangers send to be let in: tokens of every mechanism, and the settings that name accounts and keys.
  *
  * Input: one byte says what the rest is; tokens of one exchange are parts. */
-#include "broker/security/sasl_oauth.h"
-#include "broker/security/sasl_plain.h"
+#include "broker/security/sasl/sasl_oauth.h"
+#include "broker/security/sasl/sasl_plain.h"
+#include "common/auth/scram.h"
 #include "common/bug.h"
-#include "common/scram.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <stdlib.h>

@@ -3,7 +3,7 @@
  * Input: one byte, then parts.  Bit 0 clear: the parts are record values, which are put into one batch each.
  * Set: the parts are whole files, the segment and, if there is a second, a snapshot; their batches get the
  * CRC they need. */
-#include "broker/config_rules.h"
+#include "broker/reconfig/config_rules.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/temp_dir.h"

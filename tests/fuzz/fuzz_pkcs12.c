@@ -1,8 +1,8 @@
 /* Binary files of TLS: PKCS12 as key store and as trust store, and CRLs.
  *
  * Input: the file.  Stores without a MAC and without encryption let mutations reach the bags. */
+#include "common/auth/tls.h"
 #include "common/bug.h"
-#include "common/tls.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <openssl/x509.h>

@@ -2,7 +2,7 @@
  *
  * Input: the pattern, a newline, names of topics separated by blanks. */
 #include "common/bug.h"
-#include "common/regex.h"
+#include "common/text/regex.h"
 #include "tests/fuzz/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -5,7 +5,7 @@
  * its length.  The broker has the topic "topic" with two partitions. */
 #include "broker/broker.h"
 #include "common/bug.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/talk.h"
 #include "tests/support/temp_dir.h"

@@ -4,9 +4,9 @@
  * bob (no rights), 2 alice (may read and write "topic" and use any group or transactional id, within quotas),
  * 3 a super user. */
 #include "broker/broker.h"
-#include "broker/security/acl.h"
 #include "common/bug.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
+#include "protocol/acl.h"
 #include "protocol/api.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/talk.h"

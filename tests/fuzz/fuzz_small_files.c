@@ -1,11 +1,11 @@
 /* The small files of a data directory, each from any bytes: what is read must be written and read the same.
  *
  * Input: one byte says which file, the rest is its content. */
-#include "broker/log/checkpoint.h"
-#include "broker/log/epoch_cache.h"
-#include "broker/log/meta_properties.h"
-#include "broker/log/partition_metadata.h"
-#include "broker/log/producer_state.h"
+#include "broker/log/files/checkpoint.h"
+#include "broker/log/files/epoch_cache.h"
+#include "broker/log/files/meta_properties.h"
+#include "broker/log/files/partition_metadata.h"
+#include "broker/log/files/producer_state.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/temp_dir.h"

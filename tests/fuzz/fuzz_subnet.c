@@ -1,7 +1,7 @@
 /* The host of an ACL: a subnet that is accepted holds its own address.
  *
  * Input: the host. */
-#include "broker/security/subnet.h"
+#include "broker/security/acl/subnet.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -3,7 +3,7 @@
  * What libFuzzer's own main does with files; for make check, where there may be no clang. */
 #include "tests/fuzz/fuzz.h"
 
-#include "common/file_ops.h"
+#include "common/os/file_ops.h"
 
 #include <err.h>
 #include <fts.h>

@@ -156,9 +156,9 @@ listener.name.out.scram-sha-512.connections.max.reauth.ms=5
 super.users=User:CN=a,O=b;User:${env:PENSTOCK_FUZZ}
 max.connections.per.ip.overrides=host:1,::1:2
 """)
-    topics = re.findall(r'^\w+\("([\w.]+)", \w+, .*?, (?:NULL|"[^"]*"), "([^"]*)", "', (ROOT / "broker/topic/topic_config.def").read_text(), re.M)
+    topics = re.findall(r'^\w+\("([\w.]+)", \w+, .*?, (?:NULL|"[^"]*"), "([^"]*)", "', (ROOT / "broker/partition/topic_config.def").read_text(), re.M)
     put("config", "topic", b"\1" + "".join("%s=%s\n" % t for t in topics).encode())
-    keys = re.findall(r'"([a-z.]+\.[a-z.]+)"', (ROOT / "client/options.def").read_text())
+    keys = re.findall(r'"([a-z.]+\.[a-z.]+)"', (ROOT / "client/core/options.def").read_text())
     put("config", "client", b"\2" + "".join("%s=1\n" % k for k in keys).encode())
 
 

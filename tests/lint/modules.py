@@ -14,25 +14,25 @@ from pathlib import Path
 FOLDERS = ("common", "protocol", "broker", "client")
 
 # Headers that list what many modules offer: each function belongs to the module that defines it.
-INDEXES = {"broker/api/handlers.h", "client/cli/cli.h", "client/include/penstock/penstock.h"}
+INDEXES = {"broker/request/handlers.h", "client/cli/core/cli.h", "client/include/penstock/penstock.h"}
 
 # Modules in several headers: a part works on the struct of the whole, which calls the part.
 PARTS = {
     "broker/api/api_versions.c": "broker/api/dispatch.h",  # the table that dispatches is also the answer
-    "broker/api/produce_outcome.h": "broker/api/produce.h",
-    "broker/api/produce_round.h": "broker/api/produce.h",
-    "broker/api/produce_txn.h": "broker/api/produce.h",
-    "broker/api/session.h": "broker/api/call.h",
-    "broker/log/listing.h": "broker/log/segment.h",
-    "broker/metadata/image_entries.h": "broker/metadata/image.h",
+    "broker/api/data/produce_outcome.h": "broker/api/data/produce.h",
+    "broker/api/data/produce_round.h": "broker/api/data/produce.h",
+    "broker/api/data/produce_txn.h": "broker/api/data/produce.h",
+    "broker/request/session.h": "broker/request/call.h",
+    "broker/log/files/listing.h": "broker/log/files/segment.h",
+    "broker/metadata/image/image_entries.h": "broker/metadata/image/image.h",
     "broker/metadata/md_local.h": "broker/metadata/metadata.h",
     "broker/metadata/md_quorum.h": "broker/metadata/metadata.h",
-    "client/cli/cli_read.c": "client/cli/cli.c",
-    "client/cli/cli_settings.c": "client/cli/cli.c",
-    "client/cli/connect.c": "client/cli/cli.c",
-    "client/cursor.h": "client/consumer.h",
-    "client/group/enrolment.h": "client/consumer.h",
-    "client/transaction.h": "client/producer.h",
+    "client/cli/core/cli_read.c": "client/cli/core/cli.c",
+    "client/cli/core/cli_settings.c": "client/cli/core/cli.c",
+    "client/cli/core/connect.c": "client/cli/core/cli.c",
+    "client/consumer/cursor.h": "client/consumer/consumer.h",
+    "client/consumer/enrolment.h": "client/consumer/consumer.h",
+    "client/producer/transaction.h": "client/producer/producer.h",
 }
 
 INCLUDE = re.compile(r'^#include "([^"]+)"', re.M)

@@ -1,7 +1,7 @@
 #include "tests/sim/crash_disk.h"
 
 #include "common/bug.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "tests/support/temp_dir.h"
 
 #include <dirent.h>

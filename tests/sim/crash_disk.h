@@ -11,7 +11,7 @@
 #ifndef PENSTOCK_TESTS_SIM_CRASH_DISK_H
 #define PENSTOCK_TESTS_SIM_CRASH_DISK_H
 
-#include "common/file_ops.h"
+#include "common/os/file_ops.h"
 #include "tests/sim/dice.h"
 
 extern const struct file_ops crash_files;

@@ -1,9 +1,9 @@
-/* common/workers.h without threads: jobs wait until the simulation runs them, in an order the dice choose.  A
- * program that links inline_workers.o has these instead of the real ones. */
+/* common/os/workers.h without threads: jobs wait until the simulation runs them, in an order the dice choose.
+ * A program that links inline_workers.o has these instead of the real ones. */
 #ifndef PENSTOCK_TESTS_SIM_INLINE_WORKERS_H
 #define PENSTOCK_TESTS_SIM_INLINE_WORKERS_H
 
-#include "common/workers.h"
+#include "common/os/workers.h"
 #include "tests/sim/dice.h"
 
 /* Runs one job; lanes keep their order.  False: there is none. */

@@ -3,8 +3,8 @@
 #ifndef PENSTOCK_TESTS_SIM_MODEL_LOG_H
 #define PENSTOCK_TESTS_SIM_MODEL_LOG_H
 
-#include "broker/log/epoch_cache.h"
-#include "broker/topic/replication.h"
+#include "broker/log/files/epoch_cache.h"
+#include "broker/partition/replication.h"
 #include "tests/sim/dice.h"
 
 #define MODEL_RECORDS_MAX 4096

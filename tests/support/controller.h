@@ -5,7 +5,7 @@
 #ifndef PENSTOCK_TESTS_SUPPORT_CONTROLLER_H
 #define PENSTOCK_TESTS_SUPPORT_CONTROLLER_H
 
-#include "broker/metadata/record.h"
+#include "broker/metadata/image/record.h"
 
 #include <pthread.h>
 

@@ -1,6 +1,6 @@
 #include "tests/support/daemon.h"
 
-#include "common/clock.h"
+#include "common/os/clock.h"
 #include "tests/support/temp_dir.h"
 
 #include <err.h>
@@ -38,12 +38,12 @@ static char *find_program(void)
     char here[PATH_MAX], *path;
     ssize_t length;
 
-    if (build == NULL) { /* BUILD/tests/integration/test_x */
+    if (build == NULL) { /* BUILD/tests/integration/SUBJECT/test_x */
         length = readlink("/proc/self/exe", here, sizeof here - 1);
         if (length < 0)
             err(1, "/proc/self/exe");
         here[length] = '\0';
-        for (int i = 0; i < 3; i++)
+        for (int i = 0; i < 4; i++)
             *strrchr(here, '/') = '\0';
         build = here;
     }

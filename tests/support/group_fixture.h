@@ -4,10 +4,10 @@
 #ifndef PENSTOCK_TESTS_SUPPORT_GROUP_FIXTURE_H
 #define PENSTOCK_TESTS_SUPPORT_GROUP_FIXTURE_H
 
-#include "broker/group/group.h"
-#include "broker/group/table.h"
-#include "broker/options.h"
-#include "common/clock.h"
+#include "broker/group/core/group.h"
+#include "broker/group/core/table.h"
+#include "broker/options/options.h"
+#include "common/os/clock.h"
 
 #define GROUP_NOW_MS INT64_C(1700000000000)
 

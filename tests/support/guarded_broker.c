@@ -1,9 +1,9 @@
 #include "tests/support/guarded_broker.h"
 
 #include "common/arena.h"
+#include "common/auth/scram.h"
 #include "common/bug.h"
 #include "common/bytes.h"
-#include "common/scram.h"
 #include "msg/api_versions.h"
 #include "msg/metadata.h"
 #include "msg/sasl_authenticate.h"

@@ -3,7 +3,7 @@
 #ifndef PENSTOCK_TESTS_SUPPORT_GUARDED_BROKER_H
 #define PENSTOCK_TESTS_SUPPORT_GUARDED_BROKER_H
 
-#include "common/tls.h"
+#include "common/auth/tls.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_TESTS_SUPPORT_HELD_WORKERS_H
 #define PENSTOCK_TESTS_SUPPORT_HELD_WORKERS_H
 
-#include "common/workers.h"
+#include "common/os/workers.h"
 
 #include <semaphore.h>
 

@@ -4,7 +4,7 @@
 #define PENSTOCK_TESTS_SUPPORT_LOG_FIXTURE_H
 
 #include "broker/log/log.h"
-#include "common/clock.h"
+#include "common/os/clock.h"
 #include "protocol/record_batch.h"
 
 #define FIXTURE_NOW_MS INT64_C(1700000000000)

@@ -1,6 +1,6 @@
 #include "tests/support/stage.h"
 
-#include "common/clock.h"
+#include "common/os/clock.h"
 #include "protocol/error_codes.h"
 
 #include <err.h>

@@ -1,6 +1,6 @@
 #include "tests/support/temp_dir.h"
 
-#include "common/file_ops.h"
+#include "common/os/file_ops.h"
 
 #include <dirent.h>
 #include <err.h>

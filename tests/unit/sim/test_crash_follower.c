@@ -3,7 +3,7 @@
  * What the log may hold is a tree: each batch was appended after another one.  At any time, and after every
  * crash, the log is a way through it, and all it knows of producers, transactions and epochs is what a fresh
  * log knows that was given the same batches.  What a consumer holds never changes. */
-#include "broker/log/compaction.h"
+#include "broker/log/compaction/compaction.h"
 #include "broker/log/log_internal.h"
 #include "tests/sim/crash_disk.h"
 #include "tests/sim/inline_workers.h"

@@ -1,7 +1,7 @@
 /* A partition's log on a disk that loses power: after every crash everything that was promised is there.
  *
  * One thread, jobs of workers included, all decisions by dice: the printed seed repeats a run. */
-#include "broker/log/compaction.h"
+#include "broker/log/compaction/compaction.h"
 #include "broker/log/log_internal.h"
 #include "tests/sim/crash_disk.h"
 #include "tests/sim/inline_workers.h"

@@ -1,9 +1,9 @@
 /* The metadata log on a disk that loses power: an intent that was answered is there, one that was not is
  * there as a whole or not at all. */
-#include "broker/metadata/image.h"
+#include "broker/metadata/image/image.h"
 #include "broker/metadata/metadata.h"
 #include "common/arena.h"
-#include "common/clock.h"
+#include "common/os/clock.h"
 #include "protocol/error_codes.h"
 #include "tests/sim/crash_disk.h"
 #include "tests/support/intents.h"

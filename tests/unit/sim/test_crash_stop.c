@@ -1,7 +1,7 @@
 /* A clean stop of many partitions on a disk that loses power in the middle of it: what was flushed before is
  * there, and where the marker of a clean stop is, everything. */
-#include "broker/log/log_manager.h"
-#include "broker/log/open_files.h"
+#include "broker/log/files/open_files.h"
+#include "broker/log/manager/log_manager.h"
 #include "tests/sim/crash_disk.h"
 #include "tests/sim/inline_workers.h"
 #include "tests/support/log_fixture.h"

@@ -1,10 +1,10 @@
 /* A fetcher and its leader, who is a function of the test: what is asked for after each kind of answer. */
 #include "broker/metadata/metadata.h"
+#include "broker/partition/registry.h"
 #include "broker/peers/peers.h"
 #include "broker/replication/fetcher.h"
 #include "broker/replication/limits.h"
-#include "broker/topic/registry.h"
-#include "common/logger.h"
+#include "common/os/logger.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "tests/sim/inline_workers.h"

@@ -1,9 +1,0 @@
-/* /api/v1/openapi.json: what the API takes and answers, for programs. */
-#ifndef PENSTOCK_BROKER_ADMIN_API_OPENAPI_H
-#define PENSTOCK_BROKER_ADMIN_API_OPENAPI_H
-
-struct http_call;
-
-void answer_openapi(struct http_call *call);
-
-#endif

@@ -1,0 +1,324 @@
+#include "broker/admin/metrics/metrics.h"
+
+#include "broker/admin/metrics/metrics_dirs.h"
+#include "broker/admin/metrics/metrics_groups.h"
+#include "broker/admin/metrics/metrics_leaders.h"
+#include "broker/admin/metrics/metrics_partitions.h"
+#include "broker/admin/metrics/metrics_quorum.h"
+#include "broker/admin/metrics/metrics_replicas.h"
+#include "broker/admin/search/search.h"
+#include "broker/admin/stats/health_checks.h"
+#include "broker/admin/stats/series.h"
+#include "broker/api/dispatch.h"
+#include "broker/coordinator/coordinator.h"
+#include "broker/http/admin.h"
+#include "broker/http/api_read.h"
+#include "broker/http/http_call.h"
+#include "broker/quota/quotas.h"
+#include "broker/request/api_env.h"
+#include "broker/request/request_errors.h"
+#include "broker/request/session.h"
+#include "broker/server/network.h"
+#include "broker/txn/txn_survey.h"
+#include "common/text/metric_text.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+#include <dirent.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/resource.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+#define CONTENT_TYPE "text/plain; version=0.0.4; charset=utf-8"
+
+/* ---- the process ---- */
+
+static int64_t resident_bytes(void)
+{
+    FILE *file = fopen("/proc/self/statm", "re");
+    int64_t pages = 0;
+
+    if (file == NULL)
+        return 0;
+    if (fscanf(file, "%*d %" SCNd64, &pages) != 1)
+        pages = 0;
+    fclose(file);
+    return pages * sysconf(_SC_PAGESIZE);
+}
+
+/* -1: unknown. */
+static int64_t open_files(void)
+{
+    DIR *dir = opendir("/proc/self/fd");
+    int64_t count = -4; /* ".", "..", the directory itself; and counting begins at 0 */
+
+    if (dir == NULL)
+        return -1;
+    do
+        count++;
+    while (readdir(dir) != NULL);
+    closedir(dir);
+    return count;
+}
+
+static void write_files(struct buf *to)
+{
+    struct rlimit limit;
+    int64_t open = open_files();
+
+    if (open >= 0)
+        metric_single(to, "process_open_fds", "gauge", "Open files and connections.", open);
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY)
+        metric_single(to, "process_max_fds", "gauge", "How many may be open.", (int64_t)limit.rlim_cur);
+}
+
+static void write_process(int64_t started_ms, struct buf *to)
+{
+    struct rusage usage;
+    struct timeval used;
+
+    metric_family(to, "penstock_build_info", "gauge", "Always 1; the label has the version.");
+    metric_name(to, "penstock_build_info");
+    metric_label(to, "version", STR_LITERAL(PENSTOCK_VERSION));
+    metric_value(to, 1);
+    if (started_ms >= 0) {
+        metric_family(to, "process_start_time_seconds", "gauge", "When the daemon began to serve.");
+        metric_name(to, "process_start_time_seconds");
+        metric_value_seconds(to, started_ms * 1000);
+    }
+    getrusage(RUSAGE_SELF, &usage);
+    timeradd(&usage.ru_utime, &usage.ru_stime, &used);
+    metric_family(to, "process_cpu_seconds_total", "counter", "Processor time of the daemon.");
+    metric_name(to, "process_cpu_seconds_total");
+    metric_value_seconds(to, (int64_t)used.tv_sec * 1000000 + used.tv_usec);
+    metric_single(to, "process_resident_memory_bytes", "gauge",
+                  "Memory of the daemon, mapped files included.", resident_bytes());
+    write_files(to);
+}
+
+/* ---- the network ---- */
+
+static void begin_listener(const struct network *network, struct buf *to, const char *name, unsigned listener)
+{
+    metric_name(to, name);
+    metric_label(to, "listener", str_of(network->listen.at[listener].name));
+}
+
+static void write_closed(const struct network *network, struct buf *to)
+{
+    static const char *const reasons[CONN_FATE_COUNT] = {
+        [CONN_FATE_CLIENT] = "client", [CONN_FATE_IDLE] = "idle",       [CONN_FATE_SLOW] = "slow",
+        [CONN_FATE_LIMIT] = "limit",   [CONN_FATE_REFUSED] = "refused", [CONN_FATE_OPERATOR] = "operator",
+        [CONN_FATE_ERROR] = "error"};
+
+    metric_family(to, "penstock_connections_closed_total", "counter",
+                  "Connections that have ended; client: it has left by itself.");
+    for (unsigned i = 0; i < network->listen.count; i++) {
+        for (unsigned fate = CONN_FATE_CLIENT; fate < CONN_FATE_COUNT; fate++) {
+            begin_listener(network, to, "penstock_connections_closed_total", i);
+            metric_label(to, "reason", str_of(reasons[fate]));
+            metric_value(to, (int64_t)listener_closed(network->listeners[i], (enum conn_fate)fate));
+        }
+    }
+}
+
+static void write_connections(const struct network *network, struct buf *to)
+{
+    metric_family(to, "penstock_connections", "gauge", "Open connections of clients, by listener.");
+    for (unsigned i = 0; i < network->listen.count; i++) {
+        begin_listener(network, to, "penstock_connections", i);
+        metric_value(to, listener_connections(network->listeners[i]));
+    }
+    metric_family(to, "penstock_connections_opened_total", "counter", "Connections that were let in.");
+    for (unsigned i = 0; i < network->listen.count; i++) {
+        begin_listener(network, to, "penstock_connections_opened_total", i);
+        metric_value(to, (int64_t)listener_opened(network->listeners[i]));
+    }
+    write_closed(network, to);
+}
+
+static void write_traffic(struct network *network, struct buf *to)
+{
+    metric_family(to, "penstock_received_bytes_total", "counter", "What clients have sent.");
+    for (unsigned i = 0; i < network->listen.count; i++) {
+        begin_listener(network, to, "penstock_received_bytes_total", i);
+        metric_value(to, (int64_t)network_traffic(network, i).received_bytes);
+    }
+    metric_family(to, "penstock_sent_bytes_total", "counter", "What clients got.");
+    for (unsigned i = 0; i < network->listen.count; i++) {
+        begin_listener(network, to, "penstock_sent_bytes_total", i);
+        metric_value(to, (int64_t)network_traffic(network, i).sent_bytes);
+    }
+}
+
+static void write_loops(struct network *network, struct buf *to)
+{
+    unsigned count = network_loops(network);
+
+    metric_family(to, "penstock_loop_busy_seconds_total", "counter",
+                  "Processor time of each event loop: one second a second is all it can do.");
+    for (unsigned i = 0; i < count; i++) {
+        metric_name(to, "penstock_loop_busy_seconds_total");
+        metric_label_number(to, "loop", i);
+        metric_value_seconds(to, loop_counts(network->loops[i]).busy_us);
+    }
+}
+
+static void write_network(const struct admin *admin, struct buf *to)
+{
+    write_connections(admin->network, to);
+    write_traffic(admin->network, to);
+    write_loops(admin->network, to);
+    metric_single(to, "penstock_workers_backlog", "gauge", "Jobs that wait for the disk, or are at it.",
+                  workers_backlog(admin->api->workers) + workers_backlog(admin->api->syncers));
+}
+
+/* ---- requests ---- */
+
+static void write_requests(const struct admin *admin, struct buf *to)
+{
+    unsigned loop_count = network_loops(admin->network);
+    unsigned row_count;
+    const struct api_row *rows = dispatch_rows(&row_count);
+
+    metric_family(to, "penstock_request_seconds", "histogram",
+                  "From a request to its answer; of a Fetch without its wait for records.");
+    for (unsigned i = 0; i < row_count; i++) {
+        struct duration_sums sums = api_loops_times(admin->api->loops, loop_count, rows[i].key);
+
+        const struct metric_tag api = {"api", str_of(api_find(rows[i].key)->name)};
+
+        if (sums.count > 0)
+            metric_durations(to, "penstock_request_seconds", &api, 1, &sums);
+    }
+}
+
+static void write_errors(struct buf *to)
+{
+    unsigned row_count;
+    const struct api_row *rows = dispatch_rows(&row_count);
+
+    metric_family(
+        to, "penstock_request_errors_total", "counter",
+        "Answers with this error; class broker: something is wrong here, client: with what was asked.");
+    for (unsigned i = 0; i < row_count; i++) {
+        for (int16_t error = -1; strcmp(kafka_error_name(error), "UNKNOWN") != 0; error++) {
+            uint64_t count = request_errors_count(rows[i].key, error);
+
+            if (count == 0)
+                continue;
+            metric_name(to, "penstock_request_errors_total");
+            metric_label(to, "api", str_of(api_find(rows[i].key)->name));
+            metric_label(to, "error", str_of(kafka_error_name(error)));
+            metric_label(to, "class", str_of(request_error_is_brokers(error) ? "broker" : "client"));
+            metric_value(to, (int64_t)count);
+        }
+    }
+}
+
+static void write_transactions(const struct admin *admin, struct buf *to)
+{
+    struct open_txns open = txns_survey(admin->api->txns);
+
+    metric_single(to, "penstock_transactions_open", "gauge", "Transactions that have not ended.", open.count);
+    metric_family(to, "penstock_transaction_oldest_open_seconds", "gauge",
+                  "For how long the oldest of them has been open; 0: there is none.");
+    metric_name(to, "penstock_transaction_oldest_open_seconds");
+    metric_value_seconds(to, open.oldest_ms * 1000);
+}
+
+static void write_coordinators(const struct api_env *api, struct buf *to)
+{
+    const struct coordinator_counts counts[] = {coordinator_count(api->groups), coordinator_count(api->txns)};
+
+    metric_family(to, "penstock_coordinator_write_seconds", "histogram",
+                  "How long commits of offsets and transactions waited for their topic.");
+    for (unsigned i = 0; i < 2; i++) {
+        const struct metric_tag topic = {"topic", str_of(counts[i].topic)};
+
+        metric_durations(to, "penstock_coordinator_write_seconds", &topic, 1, &counts[i].writes);
+    }
+    metric_family(to, "penstock_coordinator_loading_partitions", "gauge",
+                  "Partitions that are being read back; their groups and transactions wait.");
+    for (unsigned i = 0; i < 2; i++) {
+        metric_name(to, "penstock_coordinator_loading_partitions");
+        metric_label(to, "topic", str_of(counts[i].topic));
+        metric_value(to, counts[i].loading);
+    }
+}
+
+static void write_quotas(const struct quotas *quotas, struct buf *to)
+{
+    metric_family(to, "penstock_quota_waits_total", "counter", "How often clients had to wait for a quota.");
+    for (unsigned kind = 0; kind < QUOTA_KINDS; kind++) {
+        metric_name(to, "penstock_quota_waits_total");
+        metric_label(to, "quota", str_of(quota_key((enum quota_kind)kind)));
+        metric_value(to, (int64_t)quotas_waits(quotas, (enum quota_kind)kind).count);
+    }
+    metric_family(to, "penstock_quota_wait_seconds_total", "counter", "For how long, all together.");
+    for (unsigned kind = 0; kind < QUOTA_KINDS; kind++) {
+        metric_name(to, "penstock_quota_wait_seconds_total");
+        metric_label(to, "quota", str_of(quota_key((enum quota_kind)kind)));
+        metric_value_seconds(to, (int64_t)quotas_waits(quotas, (enum quota_kind)kind).ms * 1000);
+    }
+}
+
+/* ---- the answers ---- */
+
+void answer_metrics(struct http_call *call)
+{
+    const struct admin *admin = call->admin;
+    struct buf *to = &call->answer;
+    struct partition_look *partitions;
+    struct group_look *groups;
+
+    if (!api_require_cluster(call, ACL_DESCRIBE))
+        return;
+    partitions = partition_look_new(admin);
+    groups = group_look_new(admin->api);
+    write_process(series_started_ms(call->series), to);
+    write_network(admin, to);
+    write_requests(admin, to);
+    write_errors(to);
+    metrics_write_dirs(admin->api->logs, to);
+    if (partitions != NULL) {
+        metrics_write_dir_sizes(partitions, to);
+        metrics_write_topics(partitions, to);
+        metrics_write_partitions(partitions, to);
+    }
+    metrics_write_replicas(admin->api, to);
+    metrics_write_quorum(admin->api->metadata, to);
+    metrics_write_health(admin->api, call->series, to);
+    if (groups != NULL)
+        metrics_write_groups(groups, to);
+    write_transactions(admin, to);
+    write_coordinators(admin->api, to);
+    write_quotas(admin->api->quotas, to);
+    http_write_metrics(call);
+    metric_single(to, "penstock_http_search_read_bytes_total", "counter", "What searches by HTTP have read.",
+                  (int64_t)search_read_bytes());
+    partition_look_free(partitions);
+    group_look_free(groups);
+    http_respond(call, 200, CONTENT_TYPE);
+}
+
+void answer_partition_metrics(struct http_call *call)
+{
+    struct partition_look *partitions;
+    struct group_look *groups;
+
+    if (!api_require_cluster(call, ACL_DESCRIBE))
+        return;
+    partitions = partition_look_new(call->admin);
+    groups = group_look_new(call->admin->api);
+    if (partitions != NULL)
+        metrics_write_partitions(partitions, &call->answer);
+    metrics_write_leaders(call->admin->api, &call->answer);
+    if (groups != NULL)
+        metrics_write_group_partitions(groups, &call->answer);
+    partition_look_free(partitions);
+    group_look_free(groups);
+    http_respond(call, 200, CONTENT_TYPE);
+}

@@ -1,0 +1,151 @@
+#include "broker/admin/metrics/metrics_groups.h"
+
+#include "broker/request/api_env.h"
+#include "common/os/clock.h"
+#include "common/text/metric_text.h"
+
+/* ---- by group ---- */
+
+static void write_states(const struct group_look *look, struct buf *to)
+{
+    static const char *const states[] = {"Empty",     "PreparingRebalance", "CompletingRebalance",
+                                         "Assigning", "Reconciling",        "Stable"};
+
+    metric_family(to, "penstock_groups", "gauge", "Consumer groups, by state.");
+    for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
+        int64_t count = 0;
+
+        for (const struct seen_group *group = look->first; group != NULL; group = group->next)
+            count += str_equal_text(str_of(group->state), states[i]);
+        metric_name(to, "penstock_groups");
+        metric_label(to, "state", str_of(states[i]));
+        metric_value(to, count);
+    }
+}
+
+static void write_members(const struct group_look *look, struct buf *to)
+{
+    metric_family(to, "penstock_group_members", "gauge", "Members of the group.");
+    for (const struct seen_group *group = look->first; group != NULL; group = group->next) {
+        metric_name(to, "penstock_group_members");
+        metric_label(to, "group", group->id);
+        metric_value(to, group->member_count);
+    }
+    metric_family(to, "penstock_group_rebalances_total", "counter",
+                  "How often partitions were shared out anew.");
+    for (const struct seen_group *group = look->first; group != NULL; group = group->next) {
+        metric_name(to, "penstock_group_rebalances_total");
+        metric_label(to, "group", group->id);
+        metric_value(to, (int64_t)group->rebalances);
+    }
+}
+
+/* ---- by group and topic ---- */
+
+static void begin_group_topic(struct buf *to, const char *name, const struct seen_group *group,
+                              const struct seen_group_topic *topic)
+{
+    metric_name(to, name);
+    metric_label(to, "group", group->id);
+    metric_label(to, "topic", topic->name);
+}
+
+static void write_lag_records(const struct seen_group *group, const struct seen_group_topic *topic,
+                              struct buf *to)
+{
+    if (topic->places.total.records < 0)
+        return;
+    begin_group_topic(to, "penstock_group_lag_records", group, topic);
+    metric_value(to, topic->places.total.records);
+}
+
+static void write_uncommitted(const struct seen_group *group, const struct seen_group_topic *topic,
+                              struct buf *to)
+{
+    if (topic->places.total.known == 0)
+        return;
+    begin_group_topic(to, "penstock_group_uncommitted_records", group, topic);
+    metric_value(to, topic->places.total.uncommitted);
+}
+
+static void write_committed(const struct seen_group *group, const struct seen_group_topic *topic,
+                            struct buf *to)
+{
+    begin_group_topic(to, "penstock_group_committed_records_total", group, topic);
+    metric_value(to, (int64_t)topic->advanced);
+}
+
+static void write_group_topics(const struct group_look *look, struct buf *to,
+                               void (*write)(const struct seen_group *group,
+                                             const struct seen_group_topic *topic, struct buf *to))
+{
+    for (const struct seen_group *group = look->first; group != NULL; group = group->next) {
+        for (uint32_t i = 0; i < group->topic_count; i++)
+            write(group, &group->topics[i], to);
+    }
+}
+
+static void write_lag_seconds(const struct group_look *look, struct buf *to)
+{
+    const struct clock *clock = look->api->clock;
+    int64_t end_us = clock_monotonic_us(clock) + AGES_US_MAX;
+
+    metric_family(to, "penstock_group_lag_seconds", "gauge",
+                  "Age of the oldest unread record in any partition.");
+    for (const struct seen_group *group = look->first; group != NULL; group = group->next) {
+        for (uint32_t i = 0; i < group->topic_count; i++) {
+            int64_t age_ms = group_places_age(look->api, &group->topics[i].places, end_us).oldest_ms;
+
+            if (age_ms < 0)
+                continue;
+            begin_group_topic(to, "penstock_group_lag_seconds", group, &group->topics[i]);
+            metric_value_seconds(to, age_ms * 1000);
+        }
+    }
+}
+
+void metrics_write_groups(const struct group_look *look, struct buf *to)
+{
+    write_states(look, to);
+    write_members(look, to);
+    metric_family(to, "penstock_group_lag_records", "gauge", "Records that the group has not read yet.");
+    write_group_topics(look, to, write_lag_records);
+    write_lag_seconds(look, to);
+    metric_family(to, "penstock_group_uncommitted_records", "gauge",
+                  "Records in assigned partitions for which the group has committed no offset.");
+    write_group_topics(look, to, write_uncommitted);
+    metric_family(to, "penstock_group_committed_records_total", "counter",
+                  "By how much the group's commits went forward.");
+    write_group_topics(look, to, write_committed);
+}
+
+/* ---- by partition ---- */
+
+static void write_places(const struct group_look *look, struct buf *to, const char *name, bool is_lag)
+{
+    for (const struct seen_group *group = look->first; group != NULL; group = group->next) {
+        for (uint32_t i = 0; i < group->topic_count; i++) {
+            const struct seen_group_topic *topic = &group->topics[i];
+
+            for (int32_t k = 0; k < topic->places.count; k++) {
+                const struct group_place *place = &topic->places.at[k];
+                int64_t lag = group_place_lag(place);
+
+                if (lag < 0)
+                    continue;
+                begin_group_topic(to, name, group, topic);
+                metric_label_number(to, "partition", place->partition);
+                metric_value(to, is_lag ? lag : place->offsets.committed);
+            }
+        }
+    }
+}
+
+void metrics_write_group_partitions(const struct group_look *look, struct buf *to)
+{
+    metric_family(to, "penstock_group_partition_offset", "gauge", "The offset that the group has committed.");
+    write_places(look, to, "penstock_group_partition_offset", false);
+    metric_family(to, "penstock_group_partition_lag_records", "gauge",
+                  "Records of the partition that the group has not read yet.");
+    write_places(look, to, "penstock_group_partition_lag_records", true);
+}

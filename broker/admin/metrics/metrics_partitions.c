@@ -1,0 +1,269 @@
+#include "broker/admin/metrics/metrics_partitions.h"
+
+#include "broker/http/admin.h"
+#include "broker/log/manager/log_manager.h"
+#include "broker/metadata/metadata.h"
+#include "broker/partition/registry.h"
+#include "broker/request/api_env.h"
+#include "common/text/metric_text.h"
+
+#include <stdlib.h>
+
+struct seen_partition {
+    const struct metadata_topic *topic;
+    const struct log_dir *dir;
+    int32_t index;
+    bool known; /* else it has no log, and all that follows is 0 */
+    bool offline;
+    bool mapped;
+    int64_t start;
+    int64_t end;
+    int64_t size_bytes;
+    int64_t written_bytes;
+    int64_t read_bytes;
+};
+
+/* The partitions of a topic are neighbours. */
+struct partition_look {
+    const struct admin *admin;
+    const struct metadata_image *image;
+    size_t count;
+    size_t capacity;
+    struct seen_partition at[];
+};
+
+/* ---- looking ---- */
+
+static void look_at_partition(struct registry *registry, struct seen_partition *seen)
+{
+    struct partition *partition;
+    unsigned visit;
+    struct log *log;
+
+    if (registry_find(registry, metadata_topic_name(seen->topic), seen->index, &partition) != PST_OK)
+        return;
+    seen->written_bytes = (int64_t)atomic_load_explicit(&partition->written_bytes, memory_order_relaxed);
+    seen->read_bytes = (int64_t)atomic_load_explicit(&partition->read_bytes, memory_order_relaxed);
+    log = partition_enter_any(partition, &visit);
+    if (log != NULL) {
+        struct log_offsets offsets = log_offsets(log);
+
+        seen->known = true;
+        seen->dir = log_dir_of(log);
+        seen->offline = log_is_offline(log);
+        seen->mapped = log_is_mapped(log);
+        seen->start = offsets.start;
+        seen->end = offsets.end;
+        seen->size_bytes = log_size_bytes(log);
+        partition_leave(partition, visit);
+    }
+    partition_unref(partition);
+}
+
+/* What other brokers have they tell themselves. */
+static bool look_at_partitions(void *arg, const struct metadata_topic *topic)
+{
+    struct partition_look *look = arg;
+
+    for (int32_t i = 0; i < topic->partition_count && look->count < look->capacity; i++) {
+        const struct metadata_partition *partition = topic->partitions[i];
+        struct seen_partition *seen = &look->at[look->count];
+
+        if (!metadata_ids_have(partition->replicas, partition->replica_count, look->admin->api->node_id))
+            continue;
+        look->count++;
+        *seen = (struct seen_partition){.topic = topic, .index = i, .offline = true};
+        look_at_partition(look->admin->api->registry, seen);
+    }
+    return true;
+}
+
+struct partition_look *partition_look_new(const struct admin *admin)
+{
+    const struct metadata_image *image = metadata_acquire(admin->api->metadata);
+    size_t capacity = metadata_partition_total(image);
+    struct partition_look *look = malloc(sizeof *look + capacity * sizeof look->at[0]);
+
+    if (look == NULL) {
+        metadata_release(image);
+        return NULL;
+    }
+    *look = (struct partition_look){.admin = admin, .image = image, .capacity = capacity};
+    metadata_topic_each(image, look_at_partitions, look);
+    return look;
+}
+
+void partition_look_free(struct partition_look *look)
+{
+    if (look == NULL)
+        return;
+    metadata_release(look->image);
+    free(look);
+}
+
+/* ---- topics ---- */
+
+struct topic_sums {
+    int64_t partitions;
+    int64_t size_bytes;
+    int64_t written_records; /* -1: unknown, and a sum of the others would look like a restart */
+    int64_t written_bytes;
+    int64_t read_bytes;
+};
+
+/* Of the topic that begins at *at, which moves on to the next one. */
+static struct topic_sums sum_topic(const struct partition_look *look, size_t *at)
+{
+    const struct metadata_topic *topic = look->at[*at].topic;
+    struct topic_sums sums = {0};
+    bool complete = true;
+
+    for (; *at < look->count && look->at[*at].topic == topic; (*at)++) {
+        sums.partitions++;
+        sums.size_bytes += look->at[*at].size_bytes;
+        sums.written_records += look->at[*at].end;
+        sums.written_bytes += look->at[*at].written_bytes;
+        sums.read_bytes += look->at[*at].read_bytes;
+        complete = complete && look->at[*at].known;
+    }
+    sums.written_records = complete ? sums.written_records : -1;
+    return sums;
+}
+
+static int64_t topic_partitions(const struct topic_sums *sums)
+{
+    return sums->partitions;
+}
+
+static int64_t topic_size_bytes(const struct topic_sums *sums)
+{
+    return sums->size_bytes;
+}
+
+static int64_t topic_written_records(const struct topic_sums *sums)
+{
+    return sums->written_records;
+}
+
+static int64_t topic_written_bytes(const struct topic_sums *sums)
+{
+    return sums->written_bytes;
+}
+
+static int64_t topic_read_bytes(const struct topic_sums *sums)
+{
+    return sums->read_bytes;
+}
+
+static void write_topic_family(const struct partition_look *look, struct buf *to, const char *name,
+                               int64_t (*value)(const struct topic_sums *sums))
+{
+    size_t at = 0;
+
+    while (at < look->count) {
+        struct str topic = metadata_topic_name(look->at[at].topic);
+        struct topic_sums sums = sum_topic(look, &at);
+
+        if (value(&sums) < 0)
+            continue;
+        metric_name(to, name);
+        metric_label(to, "topic", topic);
+        metric_value(to, value(&sums));
+    }
+}
+
+void metrics_write_topics(const struct partition_look *look, struct buf *to)
+{
+    int64_t offline = 0;
+
+    for (size_t i = 0; i < look->count; i++)
+        offline += look->at[i].offline;
+    metric_family(to, "penstock_partitions", "gauge", "Partitions; offline: their log directory has failed.");
+    metric_name(to, "penstock_partitions");
+    metric_label(to, "state", STR_LITERAL("online"));
+    metric_value(to, (int64_t)look->count - offline);
+    metric_name(to, "penstock_partitions");
+    metric_label(to, "state", STR_LITERAL("offline"));
+    metric_value(to, offline);
+
+    metric_family(to, "penstock_topic_partitions", "gauge", "Partitions of the topic.");
+    write_topic_family(look, to, "penstock_topic_partitions", topic_partitions);
+    metric_family(to, "penstock_topic_size_bytes", "gauge", "What the topic's records take on the disk.");
+    write_topic_family(look, to, "penstock_topic_size_bytes", topic_size_bytes);
+    metric_family(
+        to, "penstock_topic_written_records_total", "counter",
+        "Offsets given to records since the topic was made; markers of transactions have one, too.");
+    write_topic_family(look, to, "penstock_topic_written_records_total", topic_written_records);
+    metric_family(to, "penstock_topic_written_bytes_total", "counter",
+                  "Batches of records that were written.");
+    write_topic_family(look, to, "penstock_topic_written_bytes_total", topic_written_bytes);
+    metric_family(to, "penstock_topic_read_bytes_total", "counter", "Batches of records that consumers got.");
+    write_topic_family(look, to, "penstock_topic_read_bytes_total", topic_read_bytes);
+}
+
+/* ---- partitions ---- */
+
+static int64_t start_offset(const struct seen_partition *seen)
+{
+    return seen->start;
+}
+
+static int64_t end_offset(const struct seen_partition *seen)
+{
+    return seen->end;
+}
+
+static int64_t size_bytes(const struct seen_partition *seen)
+{
+    return seen->size_bytes;
+}
+
+static int64_t is_mapped(const struct seen_partition *seen)
+{
+    return seen->mapped;
+}
+
+static void write_partition_family(const struct partition_look *look, struct buf *to, const char *name,
+                                   int64_t (*value)(const struct seen_partition *seen), const char *help)
+{
+    metric_family(to, name, "gauge", help);
+    for (size_t i = 0; i < look->count; i++) {
+        if (!look->at[i].known)
+            continue;
+        metric_name(to, name);
+        metric_label(to, "topic", metadata_topic_name(look->at[i].topic));
+        metric_label_number(to, "partition", look->at[i].index);
+        metric_value(to, value(&look->at[i]));
+    }
+}
+
+void metrics_write_partitions(const struct partition_look *look, struct buf *to)
+{
+    write_partition_family(look, to, "penstock_partition_start_offset", start_offset,
+                           "Offset of the oldest record.");
+    write_partition_family(look, to, "penstock_partition_end_offset", end_offset,
+                           "Offset of the next record: its rate is that of records produced.");
+    write_partition_family(look, to, "penstock_partition_size_bytes", size_bytes,
+                           "What the records take on the disk.");
+    write_partition_family(look, to, "penstock_partition_mapped", is_mapped,
+                           "1: batches are copied into a mapping of the segment; 0: they are written.");
+}
+
+/* ---- directories ---- */
+
+void metrics_write_dir_sizes(const struct partition_look *look, struct buf *to)
+{
+    const struct log_manager *logs = look->admin->api->logs;
+
+    metric_family(to, "penstock_log_dir_size_bytes", "gauge", "What the partitions in the directory take.");
+    for (unsigned i = 0; i < log_manager_dir_count(logs); i++) {
+        const struct log_dir *dir = log_manager_dir(logs, i);
+        int64_t sum = 0;
+
+        for (size_t k = 0; k < look->count; k++)
+            sum += look->at[k].dir == dir ? look->at[k].size_bytes : 0;
+        metric_name(to, "penstock_log_dir_size_bytes");
+        metric_label(to, "dir", str_of(log_dir_path(dir)));
+        metric_value(to, sum);
+    }
+}

@@ -1,0 +1,11 @@
+/* Metrics of replication: what this broker leads and follows, and what lacks a replica or a leader. */
+#ifndef PENSTOCK_BROKER_ADMIN_METRICS_METRICS_REPLICAS_H
+#define PENSTOCK_BROKER_ADMIN_METRICS_METRICS_REPLICAS_H
+
+#include "common/buf.h"
+
+struct api_env;
+
+void metrics_write_replicas(const struct api_env *api, struct buf *to);
+
+#endif

@@ -1,0 +1,191 @@
+#include "broker/admin/rest/api_connections.h"
+
+#include "broker/http/admin.h"
+#include "broker/http/api_read.h"
+#include "broker/net/conn.h"
+#include "broker/request/session.h"
+#include "broker/security/audit.h"
+#include "broker/server/network.h"
+#include "common/text/json_out.h"
+
+#include <inttypes.h>
+#include <semaphore.h>
+
+/* Connections are named "LOOP-ID": their loop finds them by that, and a page begins after one. */
+struct place {
+    int64_t loop;
+    int64_t id;
+};
+
+static bool read_place(struct str text, struct place *ret)
+{
+    const char *dash = text.length == 0 ? NULL : memchr(text.at, '-', text.length);
+
+    return dash != NULL && str_parse_i64(str_of_bytes(text.at, (size_t)(dash - text.at)), &ret->loop) &&
+           str_parse_i64(str_of_bytes(dash + 1, text.length - (size_t)(dash + 1 - text.at)), &ret->id) &&
+           ret->loop >= 0 && ret->id >= 0;
+}
+
+/* What is done on a loop's thread while the handler waits, so that it may use the call. */
+struct loop_visit {
+    struct mail mail;
+    struct loop *loop;
+    uint64_t after;
+    bool (*fn)(struct conn *conn, void *arg);
+    void *arg;
+    sem_t done;
+};
+
+static void visit_conns(struct mail *mail)
+{
+    struct loop_visit *visit = CONTAINER_OF(mail, struct loop_visit, mail);
+
+    loop_each_conn(visit->loop, visit->after, visit->fn, visit->arg);
+    sem_post(&visit->done);
+}
+
+static void visit_loop(struct loop *loop, int64_t after, bool (*fn)(struct conn *conn, void *arg), void *arg)
+{
+    struct loop_visit visit = {
+        .mail.deliver = visit_conns, .loop = loop, .after = (uint64_t)after, .fn = fn, .arg = arg};
+
+    sem_init(&visit.done, 0, 0);
+    loop_post(loop, &visit.mail);
+    while (sem_wait(&visit.done) != 0) /* a signal */
+        ;
+    sem_destroy(&visit.done);
+}
+
+/* ---- the list ---- */
+
+struct conn_page {
+    struct http_call *call;
+    struct api_list list; /* what is looked for; it gets no items */
+    struct place after;
+    unsigned loop;
+    int64_t total; /* of all that are looked for */
+    int64_t left;  /* that it has room for */
+    char last[48]; /* id of the last one in it */
+    bool more;
+};
+
+static void put_client(struct buf *to, const struct session *session)
+{
+    bool is_known = session != NULL && session->principal != NULL &&
+                    !str_equal_text(session->principal->name, "ANONYMOUS");
+
+    json_put_text(to, "user", is_known ? session->principal->name : str_null());
+    json_put_text(to, "client_id", session == NULL ? str_null() : session->client_id);
+    json_put_text(to, "software", session == NULL ? str_null() : session->software);
+    json_put_text(to, "version", session == NULL ? str_null() : session->software_version);
+}
+
+static bool is_looked_for(const struct api_list *list, const struct conn *conn)
+{
+    const struct session *session = conn_data(conn);
+
+    return api_list_wants(list, str_of(conn_peer(conn))) ||
+           (session != NULL &&
+            (api_list_wants(list, session->client_id) || api_list_wants(list, session->software) ||
+             (session->principal != NULL && api_list_wants(list, session->principal->name))));
+}
+
+static bool put_conn(struct conn *conn, void *arg)
+{
+    struct conn_page *page = arg;
+    const struct listener_context *listener = conn_listener_data(conn);
+    struct buf *to = &page->call->answer;
+    struct conn_facts facts = conn_facts(conn);
+
+    if (facts.inside || !is_looked_for(&page->list, conn))
+        return true;
+    page->total++;
+    if (page->loop < page->after.loop ||
+        (page->loop == page->after.loop && facts.id <= (uint64_t)page->after.id))
+        return true;
+    if (page->left == 0) {
+        page->more = true;
+        return page->list.find.length > 0; /* else the total is known without counting */
+    }
+    page->left--;
+    snprintf(page->last, sizeof page->last, "%u-%" PRIu64, page->loop, facts.id);
+    json_open(to, NULL, '{');
+    json_put_text(to, "id", str_of(page->last));
+    json_put_text(to, "address", str_of(conn_peer(conn)));
+    json_put_text(to, "listener", str_of(page->call->admin->network->listen.at[listener->index].name));
+    put_client(to, conn_data(conn));
+    json_put_real(to, "age_s", (double)facts.age_ms / 1000);
+    json_put_real(to, "idle_s", (double)facts.idle_ms / 1000);
+    json_put_number(to, "requests", (int64_t)facts.frames);
+    json_put_number(to, "received_bytes", (int64_t)facts.received_bytes);
+    json_put_number(to, "sent_bytes", (int64_t)facts.sent_bytes);
+    json_put_number(to, "waiting_bytes", (int64_t)facts.waiting_bytes);
+    json_close(to, '}');
+    return true;
+}
+
+void answer_connections(struct http_call *call)
+{
+    struct str after = http_query_find(&call->query, "after");
+    struct network *network = call->admin->network;
+    unsigned loops = network_loops(network);
+    struct conn_page page = {.call = call, .list.find = http_query_find(&call->query, "find")};
+
+    if (!api_require_cluster(call, ACL_DESCRIBE) ||
+        !api_number(call, "limit", API_LIMIT, 1, API_LIMIT_MAX, &page.left))
+        return;
+    if (after.length > 0 && !read_place(after, &page.after)) {
+        http_problem(call, 400, NULL, "after", "after: expected what the page before had as \"next\"");
+        return;
+    }
+    json_open(&call->answer, NULL, '{');
+    json_open(&call->answer, "connections", '[');
+    for (page.loop = 0; page.loop < loops; page.loop++)
+        visit_loop(network->loops[page.loop], 0, put_conn, &page);
+    json_close(&call->answer, ']');
+    json_put_number(&call->answer, "total",
+                    page.list.find.length > 0 ? page.total : (int64_t)network_connections(network));
+    json_put_text(&call->answer, "next", page.more ? str_of(page.last) : str_null());
+    json_close(&call->answer, '}');
+    api_respond(call);
+}
+
+/* ---- closing one ---- */
+
+struct conn_end {
+    struct http_call *call;
+    uint64_t id;
+    bool found;
+};
+
+static bool close_if_it_is(struct conn *conn, void *arg)
+{
+    struct conn_end *end = arg;
+
+    end->found = conn_facts(conn).id == end->id && !conn_facts(conn).inside;
+    if (end->found) {
+        audit_change(end->call->principal, "conn.closed_by_operator", "peer=%s", conn_peer(conn));
+        conn_set_fate(conn, CONN_FATE_OPERATOR);
+        conn_close(conn, "an operator closed it");
+    }
+    return false;
+}
+
+void answer_close_connection(struct http_call *call)
+{
+    struct network *network = call->admin->network;
+    struct place place;
+
+    if (!api_require_cluster(call, ACL_ALTER))
+        return;
+    if (read_place(call->values[0], &place) && place.loop < network_loops(network) && place.id > 0) {
+        struct conn_end end = {.call = call, .id = (uint64_t)place.id};
+
+        visit_loop(network->loops[place.loop], place.id - 1, close_if_it_is, &end);
+        if (end.found) {
+            http_respond(call, 204, API_JSON);
+            return;
+        }
+    }
+    http_problem(call, 404, NULL, NULL, "there is no such connection, or it has ended");
+}

@@ -1,0 +1,10 @@
+/* /api/v1/connections: who is connected, with what, and how to end it. */
+#ifndef PENSTOCK_BROKER_ADMIN_REST_API_CONNECTIONS_H
+#define PENSTOCK_BROKER_ADMIN_REST_API_CONNECTIONS_H
+
+struct http_call;
+
+void answer_connections(struct http_call *call);
+void answer_close_connection(struct http_call *call);
+
+#endif

@@ -1,0 +1,105 @@
+/* /api/v1/dirs: what lies in which log directory. */
+#include "broker/admin/rest/api_overview.h"
+#include "broker/admin/stats/topic_facts.h"
+#include "broker/http/admin.h"
+#include "broker/http/api_read.h"
+#include "broker/log/files/log_dir.h"
+#include "broker/log/manager/log_manager.h"
+#include "broker/metadata/metadata.h"
+#include "broker/request/api_env.h"
+#include "common/text/json_out.h"
+
+#define TOPICS_SHOWN 20
+
+struct dir_contents {
+    struct http_call *call;
+    const struct log_dir *dir;
+    struct api_list topics;
+    int64_t topic_bytes; /* of the topic that is looked at */
+    int64_t bytes;
+    bool failed;
+};
+
+static void add_log_there(void *arg, struct log *log)
+{
+    struct dir_contents *contents = arg;
+
+    if (log_dir_of(log) == contents->dir)
+        contents->topic_bytes += log_size_bytes(log);
+}
+
+static bool add_topic_there(void *arg, const struct metadata_topic *topic)
+{
+    struct dir_contents *contents = arg;
+
+    contents->topic_bytes = 0;
+    topic_each_log(contents->call->admin->api->registry, topic, add_log_there, contents);
+    contents->bytes += contents->topic_bytes;
+    if (contents->topic_bytes > 0 &&
+        api_may(contents->call, ACL_DESCRIBE, ACL_TOPIC, metadata_topic_name(topic)))
+        contents->failed = !api_list_add(contents->call, &contents->topics, contents->topic_bytes,
+                                         metadata_topic_name(topic), topic);
+    return !contents->failed;
+}
+
+static bool put_dir(struct http_call *call, const struct metadata_image *image, struct log_dir *dir)
+{
+    struct dir_contents contents = {.call = call, .dir = dir, .topics = {.limit = TOPICS_SHOWN}};
+    struct buf *to = &call->answer;
+    struct histogram syncs;
+    int64_t total_bytes = -1;
+    int64_t free_bytes = -1;
+
+    metadata_topic_each(image, add_topic_there, &contents);
+    if (contents.failed)
+        return false;
+    if (log_dir_is_offline(dir) || log_dir_space(dir, &total_bytes, &free_bytes) != PST_OK)
+        total_bytes = free_bytes = -1;
+    log_dir_syncs(dir, &syncs);
+    json_open(to, NULL, '{');
+    json_put_text(to, "path", str_of(log_dir_path(dir)));
+    json_put_bool(to, "online", !log_dir_is_offline(dir));
+    json_put_bool(to, "cordoned", log_dir_is_cordoned(dir));
+    json_put_text(to, "reason", str_of(log_dir_reason(dir)));
+    json_put_known(to, "total_bytes", total_bytes);
+    json_put_known(to, "free_bytes", free_bytes);
+    json_put_number(to, "used_bytes", contents.bytes);
+    if (syncs.count == 0)
+        json_put_null(to, "flush_p99_s");
+    else
+        json_put_real(to, "flush_p99_s", (double)histogram_percentile(&syncs, 99) / 1e6);
+    json_open(to, "topics", '[');
+    api_list_cut(&contents.topics);
+    for (size_t i = 0; i < contents.topics.page_count; i++) {
+        json_open(to, NULL, '{');
+        json_put_text(to, "name", contents.topics.page[i].name);
+        json_put_number(to, "bytes", contents.topics.page[i].rank);
+        json_close(to, '}');
+    }
+    json_close(to, ']');
+    json_close(to, '}');
+    return true;
+}
+
+void answer_dirs(struct http_call *call)
+{
+    struct log_manager *logs = call->admin->api->logs;
+    const struct metadata_image *image;
+
+    if (!api_require_cluster(call, ACL_DESCRIBE))
+        return;
+    image = api_image(call);
+    if (image == NULL)
+        return;
+    json_open(&call->answer, NULL, '{');
+    json_open(&call->answer, "dirs", '[');
+    for (unsigned i = 0; i < log_manager_dir_count(logs); i++) {
+        if (!put_dir(call, image, log_manager_dir(logs, i))) {
+            api_no_memory(call);
+            return;
+        }
+    }
+    json_close(&call->answer, ']');
+    json_close(&call->answer, '}');
+    api_respond(call);
+}

@@ -1,0 +1,442 @@
+/* Where a group goes on: first a plan, then the same again with the plan's digest, which changes nothing if
+ * the group has moved meanwhile.  Its partitions may: the end of a busy one is never where it was. */
+#include "broker/admin/rest/api_groups.h"
+#include "broker/admin/rest/group_places.h"
+#include "broker/admin/rest/group_view.h"
+#include "broker/admin/stats/topic_facts.h"
+#include "broker/http/admin.h"
+#include "broker/http/api_read.h"
+#include "broker/http/ask.h"
+#include "broker/metadata/image/image.h"
+#include "broker/request/api_env.h"
+#include "common/text/json_out.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+#include "protocol/offset_reset.h"
+
+#include "msg/offset_commit.h"
+#include "msg/offset_delete.h"
+
+#include <inttypes.h>
+
+#define TOPICS_MAX           1000
+#define TOPIC_PARTITIONS_MAX 1000 /* that are named one by one */
+#define PARTITIONS_MAX       100000
+#define NOT_ANSWERED         INT64_MIN
+
+struct reset_topic {
+    struct str name;
+    int32_t *partitions; /* NULL: all */
+    int32_t partition_count;
+};
+
+struct reset {
+    struct str to; /* earliest, latest, time, offset, shift */
+    enum offset_reset kind;
+    int64_t value;
+    bool has_value;
+    struct reset_topic *topics; /* none: those that have offsets */
+    int32_t topic_count;
+    bool execute;
+    struct str digest;
+
+    struct group_place *places; /* that it is about */
+    int64_t *targets;
+    int32_t count;
+};
+
+/* ---- what is asked for ---- */
+
+static bool read_reset_partitions(struct http_call *call, struct json_reader *reader,
+                                  struct reset_topic *topic)
+{
+    int64_t partition;
+
+    if (json_take_null(reader))
+        return true;
+    topic->partitions = arena_array(call->arena, TOPIC_PARTITIONS_MAX, sizeof *topic->partitions);
+    if (topic->partitions == NULL || !json_enter(reader, '['))
+        return json_fail(reader, "a topic's partitions are a list, or null: all of them");
+    while (json_more(reader, ']')) {
+        if (topic->partition_count == TOPIC_PARTITIONS_MAX)
+            return json_fail(reader, "there are too many partitions");
+        if (!json_number(reader, &partition) || partition < 0 || partition > INT32_MAX)
+            return json_fail(reader, "a partition is a number");
+        topic->partitions[topic->partition_count++] = (int32_t)partition;
+    }
+    return reader->problem == NULL;
+}
+
+/* {"t": null}, or {"t": [0, 1]} */
+static bool read_reset_topics(struct http_call *call, struct json_reader *reader, struct reset *reset)
+{
+    struct str name;
+
+    if (json_take_null(reader))
+        return true;
+    if (!json_enter(reader, '{'))
+        return false;
+    while (json_more(reader, '}') && json_name(reader, &name)) {
+        if (reset->topic_count == TOPICS_MAX)
+            return json_fail(reader, "there are too many topics");
+        reset->topics[reset->topic_count].name = name;
+        if (!read_reset_partitions(call, reader, &reset->topics[reset->topic_count++]))
+            return false;
+    }
+    return reader->problem == NULL;
+}
+
+static bool read_reset(struct http_call *call, struct reset *ret)
+{
+    struct json_reader reader = api_body(call);
+    struct str name;
+
+    json_enter(&reader, '{');
+    while (json_more(&reader, '}') && json_name(&reader, &name)) {
+        if (str_equal_text(name, "to"))
+            json_text(&reader, &ret->to);
+        else if (str_equal_text(name, "value"))
+            ret->has_value = !json_take_null(&reader) && json_number(&reader, &ret->value);
+        else if (str_equal_text(name, "topics"))
+            read_reset_topics(call, &reader, ret);
+        else if (str_equal_text(name, "execute"))
+            json_bool(&reader, &ret->execute);
+        else if (str_equal_text(name, "digest"))
+            json_text(&reader, &ret->digest);
+        else
+            api_body_unknown(&reader);
+    }
+    return api_body_end(call, &reader);
+}
+
+static bool check_reset(struct http_call *call, struct reset *reset)
+{
+    static const struct {
+        const char *name;
+        enum offset_reset kind;
+        bool needs_value;
+    } kinds[] = {{"earliest", RESET_EARLIEST, false},
+                 {"latest", RESET_LATEST, false},
+                 {"time", RESET_TIME, true},
+                 {"offset", RESET_OFFSET, true},
+                 {"shift", RESET_SHIFT, true}};
+
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        if (!str_equal_text(reset->to, kinds[i].name))
+            continue;
+        reset->kind = kinds[i].kind;
+        if (reset->has_value || !kinds[i].needs_value)
+            return true;
+        http_problem(call, 422, NULL, "value",
+                     "give the time in ms, the offset, or the number of records to shift by");
+        return false;
+    }
+    http_problem(call, 422, NULL, "to", "expected earliest, latest, time, offset or shift");
+    return false;
+}
+
+/* ---- the plan ---- */
+
+static void add_reset_place(struct reset *reset, const struct group_place *place)
+{
+    if (reset->count < PARTITIONS_MAX)
+        reset->places[reset->count] = *place;
+    reset->count++; /* choose_places refuses too many */
+}
+
+/* What the group has committed in each partition of the topic; -1: nothing.  NULL: out of memory. */
+static int64_t *list_committed(struct http_call *call, const struct metadata_topic *topic,
+                               const struct group_places *places)
+{
+    int64_t *committed = arena_array(call->arena, (size_t)topic->partition_count, sizeof *committed);
+
+    for (int32_t i = 0; i < topic->partition_count && committed != NULL; i++)
+        committed[i] = -1;
+    for (int32_t i = 0; i < places->count && committed != NULL; i++) {
+        if (places->at[i].partition < topic->partition_count &&
+            str_equal(places->at[i].topic, metadata_topic_name(topic)))
+            committed[places->at[i].partition] = places->at[i].offsets.committed;
+    }
+    return committed;
+}
+
+/* False: the call has ended. */
+static bool add_reset_topic(struct http_call *call, struct reset *reset, const struct reset_topic *wanted,
+                            const struct metadata_topic *topic, const struct group_places *places)
+{
+    const int64_t *committed = list_committed(call, topic, places);
+    int32_t count = wanted->partitions != NULL ? wanted->partition_count : topic->partition_count;
+
+    if (committed == NULL) {
+        api_no_memory(call);
+        return false;
+    }
+    for (int32_t i = 0; i < count; i++) {
+        struct group_place place = {.topic = wanted->name,
+                                    .partition = wanted->partitions != NULL ? wanted->partitions[i] : i};
+
+        if (place.partition >= topic->partition_count) {
+            http_problem(call, 422, "UNKNOWN_TOPIC_OR_PARTITION", "topics",
+                         "%.*s %d: there is no such partition", STR_FORMAT(place.topic), place.partition);
+            return false;
+        }
+        place.offsets.committed = committed[place.partition];
+        add_reset_place(reset, &place);
+    }
+    return true;
+}
+
+static bool choose_places(struct http_call *call, struct reset *reset, const struct group_places *places)
+{
+    const struct metadata_image *image = api_image(call);
+
+    if (image == NULL)
+        return false;
+    for (int32_t i = 0; i < places->count && reset->topic_count == 0; i++) {
+        if (metadata_has_partition(image, places->at[i].topic, places->at[i].partition))
+            add_reset_place(reset, &places->at[i]);
+    }
+    for (int32_t i = 0; i < reset->topic_count; i++) {
+        const struct metadata_topic *topic = metadata_topic_find(image, reset->topics[i].name);
+
+        if (!api_require(call, ACL_DESCRIBE, ACL_TOPIC, reset->topics[i].name))
+            return false;
+        if (topic == NULL) {
+            http_problem(call, 422, "UNKNOWN_TOPIC_OR_PARTITION", "topics", "%.*s: there is no such topic",
+                         STR_FORMAT(reset->topics[i].name));
+            return false;
+        }
+        if (!add_reset_topic(call, reset, &reset->topics[i], topic, places))
+            return false;
+    }
+    if (reset->count > PARTITIONS_MAX) {
+        http_problem(call, 422, NULL, "topics", "at most %d partitions can be reset at once", PARTITIONS_MAX);
+        return false;
+    }
+    if (reset->count > 0)
+        return true;
+    http_problem(call, 422, NULL, "topics", "the group has no offsets there; name topics that exist");
+    return false;
+}
+
+/* What there is in the partitions; for a time, its offsets go to the targets (-1: no record is so late). */
+static void measure_reset(const struct api_env *api, struct reset *reset)
+{
+    struct group_places places = {.at = reset->places, .count = reset->count};
+    int64_t time_ms = reset->value < 0 ? 0 : reset->value; /* below, ListOffsets has other meanings */
+    struct leader_offsets offsets;
+
+    leader_offsets_begin(&offsets, api);
+    group_places_measure(&places, &offsets);
+    for (int32_t i = 0; i < reset->count && reset->kind == RESET_TIME; i++) {
+        const struct group_place *place = &reset->places[i];
+
+        reset->targets[i] = NOT_ANSWERED;
+        if (!leader_offsets_want(&offsets, place->topic, place->partition, time_ms, &reset->targets[i]))
+            reset->targets[i] =
+                topic_offset_at(api->registry, place->topic, place->partition, time_ms, place->offsets.end);
+    }
+    leader_offsets_end(&offsets);
+}
+
+static struct str digest_of(struct http_call *call, const struct reset *reset)
+{
+    uint64_t sum = str_hash(reset->to);
+
+    for (int32_t i = 0; i < reset->count; i++) {
+        const struct group_place *place = &reset->places[i];
+        char *text =
+            arena_printf(call->arena, "%.*s %" PRId32 " %" PRId64 " %" PRId64, STR_FORMAT(place->topic),
+                         place->partition, place->offsets.committed, reset->value);
+
+        sum = sum * 31 + str_hash(str_of(text));
+    }
+    return str_of(arena_printf(call->arena, "%016" PRIx64, sum));
+}
+
+static void put_plan(struct http_call *call, const struct reset *reset)
+{
+    struct buf *to = &call->answer;
+    int64_t again = 0;
+    int64_t skipped = 0;
+
+    json_open(to, NULL, '{');
+    json_open(to, "partitions", '[');
+    for (int32_t i = 0; i < reset->count; i++) {
+        const struct group_place *place = &reset->places[i];
+        int64_t from = consumer_first_unread(place->offsets);
+
+        again += reset->targets[i] < from ? from - reset->targets[i] : 0;
+        skipped += reset->targets[i] > from ? reset->targets[i] - from : 0;
+        json_open(to, NULL, '{');
+        json_put_text(to, "topic", place->topic);
+        json_put_number(to, "partition", place->partition);
+        json_put_known(to, "old", place->offsets.committed);
+        json_put_number(to, "new", reset->targets[i]);
+        json_close(to, '}');
+    }
+    json_close(to, ']');
+    json_put_number(to, "again", again);
+    json_put_number(to, "skipped", skipped);
+    json_put_text(to, "digest", digest_of(call, reset));
+    json_close(to, '}');
+}
+
+/* ---- carrying it out ---- */
+
+static bool commit_targets(struct http_call *call, const struct reset *reset)
+{
+    struct offset_commit_request_topic *topics =
+        arena_array(call->arena, (size_t)reset->count, sizeof *topics); /* a topic may come several times */
+    struct offset_commit_request_partition *partitions =
+        arena_array(call->arena, (size_t)reset->count, sizeof *partitions);
+    struct offset_commit_request request;
+    struct offset_commit_response response;
+
+    if (topics == NULL || partitions == NULL) {
+        api_no_memory(call);
+        return false;
+    }
+    message_init(&offset_commit_request_schema, &request);
+    request.group_id = call->values[0];
+    request.member_id = STR_LITERAL("");
+    request.topics = topics;
+    request.topics_count = 0;
+    for (int32_t i = 0; i < reset->count; i++) {
+        struct offset_commit_request_topic *topic = &topics[request.topics_count];
+
+        message_init(&offset_commit_request_partition_schema, &partitions[i]);
+        partitions[i].partition_index = reset->places[i].partition;
+        partitions[i].committed_offset = reset->targets[i];
+        partitions[i].committed_metadata = STR_LITERAL("");
+        if (i > 0 && str_equal(reset->places[i].topic, reset->places[i - 1].topic)) {
+            topic[-1].partitions_count++;
+            continue;
+        }
+        message_init(&offset_commit_request_topic_schema, topic);
+        topic->name = reset->places[i].topic;
+        topic->partitions = &partitions[i];
+        topic->partitions_count = 1;
+        request.topics_count++;
+    }
+    if (!ask_or_fail(call, API_OFFSET_COMMIT, 9, &request, &response))
+        return false;
+    for (int32_t i = 0; i < response.topics_count; i++) {
+        for (int32_t j = 0; j < response.topics[i].partitions_count; j++) {
+            if (response.topics[i].partitions[j].error_code != KAFKA_NONE) {
+                http_kafka_problem(call, response.topics[i].partitions[j].error_code, str_null(), NULL);
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+/* A member would commit its own place over ours. */
+static bool is_without_members(struct http_call *call, const struct group_view *view)
+{
+    if (view->member_count == 0)
+        return true;
+    http_problem(call, 409, "NON_EMPTY_GROUP", NULL,
+                 "the group has %d members, stop them first: %.*s on %.*s%s", view->member_count,
+                 STR_FORMAT(view->members[0].client_id), STR_FORMAT(view->members[0].host),
+                 view->member_count > 1 ? " and others" : "");
+    return false;
+}
+
+static bool make_plan(struct http_call *call, struct reset *reset)
+{
+    struct group_places places;
+
+    if (!group_places_list(call, &call->values[0], 1, &places))
+        return false;
+    if (places.error != KAFKA_NONE) {
+        http_kafka_problem(call, places.error, str_null(), NULL);
+        return false;
+    }
+    if (!choose_places(call, reset, &places))
+        return false;
+    measure_reset(call->admin->api, reset);
+    for (int32_t i = 0; i < reset->count; i++) {
+        const struct group_place *place = &reset->places[i];
+        struct consumer_offsets offsets = place->offsets;
+        int64_t value = reset->kind == RESET_TIME ? reset->targets[i] : reset->value;
+        const char *refusal;
+
+        if (reset->targets[i] == NOT_ANSWERED)
+            offsets.end = -1;
+        refusal = offset_reset_target(reset->kind, value, offsets, &reset->targets[i]);
+        if (refusal != NULL) {
+            bool is_offline = offsets.start < 0 || offsets.end < 0;
+
+            http_problem(call, is_offline ? 503 : 422, is_offline ? "LEADER_NOT_AVAILABLE" : NULL, "topics",
+                         "%.*s %d: %s", STR_FORMAT(place->topic), place->partition, refusal);
+            return false;
+        }
+    }
+    return true;
+}
+
+void answer_reset_offsets(struct http_call *call)
+{
+    struct reset reset = {.topics = arena_array(call->arena, TOPICS_MAX, sizeof *reset.topics),
+                          .places = arena_array(call->arena, PARTITIONS_MAX, sizeof *reset.places),
+                          .targets = arena_array(call->arena, PARTITIONS_MAX, sizeof *reset.targets)};
+    struct group_view view;
+
+    if (reset.topics == NULL || reset.places == NULL || reset.targets == NULL) {
+        api_no_memory(call);
+        return;
+    }
+    if (!read_reset(call, &reset) || !check_reset(call, &reset) || !make_plan(call, &reset) ||
+        !group_view_read(call, call->values[0], str_null(), &view) || !is_without_members(call, &view))
+        return;
+    if (reset.execute && !str_equal(reset.digest, digest_of(call, &reset))) {
+        http_problem(call, 409, NULL, "digest",
+                     "offsets have moved since the plan was made; look at the new one");
+        return;
+    }
+    if (reset.execute && !commit_targets(call, &reset))
+        return;
+    put_plan(call, &reset);
+    api_respond(call);
+}
+
+/* ---- a topic that the group reads no more ---- */
+
+void answer_delete_offsets(struct http_call *call)
+{
+    struct offset_delete_request_topic topic;
+    struct offset_delete_request request;
+    struct offset_delete_response response;
+    struct group_places places;
+    int16_t error;
+
+    message_init(&offset_delete_request_topic_schema, &topic);
+    if (!api_body_text(call, "topic", "\"topic\" says whose offsets to forget", &topic.name) ||
+        !group_places_list(call, &call->values[0], 1, &places))
+        return;
+    topic.partitions = arena_array(call->arena, (size_t)places.count, sizeof topic.partitions[0]);
+    for (int32_t i = 0; i < places.count && topic.partitions != NULL; i++) {
+        if (str_equal(places.at[i].topic, topic.name))
+            topic.partitions[topic.partitions_count++].partition_index = places.at[i].partition;
+    }
+    if (topic.partitions_count == 0) {
+        http_problem(call, 404, NULL, "topic", "the group has no offsets for this topic");
+        return;
+    }
+    message_init(&offset_delete_request_schema, &request);
+    request.group_id = call->values[0];
+    request.topics = &topic;
+    request.topics_count = 1;
+    if (!ask_or_fail(call, API_OFFSET_DELETE, 0, &request, &response))
+        return;
+    error = response.error_code;
+    for (int32_t i = 0;
+         error == KAFKA_NONE && response.topics_count == 1 && i < response.topics[0].partitions_count; i++)
+        error = response.topics[0].partitions[i].error_code;
+    if (error == KAFKA_NONE)
+        http_respond(call, 204, API_JSON);
+    else
+        http_kafka_problem(call, error, str_null(), "topic");
+}

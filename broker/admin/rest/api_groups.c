@@ -1,0 +1,271 @@
+#include "broker/admin/rest/api_groups.h"
+
+#include "broker/admin/rest/group_places.h"
+#include "broker/admin/rest/group_view.h"
+#include "broker/admin/stats/lag_series.h"
+#include "broker/admin/stats/series.h"
+#include "broker/http/admin.h"
+#include "broker/http/api_read.h"
+#include "broker/http/ask.h"
+#include "broker/request/api_env.h"
+#include "common/text/json_out.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+#include "msg/delete_groups.h"
+#include "msg/list_groups.h"
+
+#include <math.h>
+
+typedef struct list_groups_response_listed_group listed_group;
+
+static int64_t ages_deadline_us(const struct http_call *call)
+{
+    return clock_monotonic_us(call->admin->api->clock) + AGES_US_MAX;
+}
+
+static void put_age(struct buf *to, int64_t age_ms)
+{
+    json_put_real(to, "lag_s", age_ms < 0 ? NAN : (double)age_ms / 1000);
+}
+
+static void put_lag(struct http_call *call, struct str group, const struct group_places *places,
+                    bool has_members, int64_t deadline_us)
+{
+    struct buf *to = &call->answer;
+    struct group_age age = group_places_age(call->admin->api, places, deadline_us);
+    struct lag_series *lags = series_lags(call->series);
+    struct group_course course = lags == NULL ? (struct group_course){0} : lag_series_course(lags, group);
+    const struct lag_evidence evidence = {.total = places->total,
+                                          .has_members = has_members,
+                                          .oldest_ms = age.is_complete ? age.oldest_ms : -1,
+                                          .waiting_s = course.still_s};
+
+    json_put_text(to, "word", str_of(lag_verdict(&evidence)));
+    json_put_known(to, "lag_records", places->total.records);
+    json_put_number(to, "uncommitted_records", places->total.uncommitted);
+    json_put_bool(to, "lag_complete", places->total.unknown == 0);
+    put_age(to, age.oldest_ms);
+    json_put_bool(to, "lag_s_complete", places->total.unknown == 0 && age.is_complete);
+    json_put_number(to, "trend", course.trend);
+}
+
+/* ---- the list ---- */
+
+static bool list_groups(struct http_call *call, struct list_groups_response *ret)
+{
+    struct list_groups_request request;
+
+    message_init(&list_groups_request_schema, &request);
+    if (!ask_or_fail(call, API_LIST_GROUPS, 5, &request, ret))
+        return false;
+    if (ret->error_code == KAFKA_NONE)
+        return true;
+    http_kafka_problem(call, ret->error_code, str_null(), NULL);
+    return false;
+}
+
+/* A group of the list. */
+struct group_row {
+    const listed_group *group;
+    const struct group_places *places; /* NULL: not read yet */
+};
+
+static bool measure_rows(struct http_call *call, struct group_row **rows, size_t count)
+{
+    struct str *names = arena_array(call->arena, count, sizeof *names);
+    struct group_places *places = arena_array(call->arena, count, sizeof *places);
+
+    if (names == NULL || places == NULL) {
+        api_no_memory(call);
+        return false;
+    }
+    for (size_t i = 0; i < count; i++) {
+        names[i] = rows[i]->group->group_id;
+        rows[i]->places = &places[i];
+    }
+    return group_places_read(call, names, (int32_t)count, places);
+}
+
+static int64_t rank_by_lag(const struct lag_total *total)
+{
+    return total->records < 0 && total->uncommitted > 0 ? total->uncommitted
+                                                        : total->records + total->uncommitted;
+}
+
+/* Those that are looked for.  To be sorted by lag all are measured, else only those of the page. */
+static bool fill_list(struct http_call *call, const struct list_groups_response *response, bool by_lag,
+                      struct api_list *list)
+{
+    struct group_row *all = arena_array(call->arena, (size_t)response->groups_count, sizeof *all);
+    struct group_row **rows =
+        arena_array(call->arena, (size_t)response->groups_count, sizeof(struct group_row *));
+    bool fits = all != NULL && rows != NULL;
+    size_t count = 0;
+
+    for (int32_t i = 0; fits && i < response->groups_count; i++) {
+        all[i].group = &response->groups[i];
+        if (api_list_wants(list, all[i].group->group_id))
+            rows[count++] = &all[i];
+    }
+    if (fits && by_lag && !measure_rows(call, rows, count))
+        return false;
+    for (size_t i = 0; fits && i < count; i++)
+        fits = api_list_add(call, list, by_lag ? rank_by_lag(&rows[i]->places->total) : 0,
+                            rows[i]->group->group_id, rows[i]);
+    if (!fits) {
+        api_no_memory(call);
+        return false;
+    }
+    api_list_cut(list);
+    for (size_t i = 0; i < list->page_count; i++)
+        rows[i] = &all[(const struct group_row *)list->page[i].item - all];
+    return by_lag || measure_rows(call, rows, list->page_count);
+}
+
+static bool put_listed(struct http_call *call, const listed_group *group, const struct group_places *places,
+                       int64_t deadline_us)
+{
+    struct group_view view;
+
+    if (!group_view_read(call, group->group_id, group->group_type, &view))
+        return false;
+    json_open(&call->answer, NULL, '{');
+    json_put_text(&call->answer, "group", group->group_id);
+    json_put_text(&call->answer, "protocol", group->group_type);
+    json_put_text(&call->answer, "state", group->group_state);
+    json_put_number(&call->answer, "members", view.member_count);
+    put_lag(call, group->group_id, places, view.member_count > 0, deadline_us);
+    json_close(&call->answer, '}');
+    return true;
+}
+
+static bool put_page(struct http_call *call, const struct api_list *list)
+{
+    int64_t deadline_us = ages_deadline_us(call);
+
+    api_list_open(call, list);
+    json_open(&call->answer, "groups", '[');
+    for (size_t i = 0; i < list->page_count; i++) {
+        const struct group_row *row = list->page[i].item;
+
+        if (!put_listed(call, row->group, row->places, deadline_us))
+            return false;
+    }
+    json_close(&call->answer, ']');
+    return true;
+}
+
+void answer_groups(struct http_call *call)
+{
+    struct str sort = http_query_find(&call->query, "sort");
+    bool by_lag = str_equal_text(sort, "-lag");
+    struct list_groups_response response;
+    struct api_list list;
+
+    if (sort.length > 0 && !by_lag && !str_equal_text(sort, "name")) {
+        http_problem(call, 400, NULL, "sort", "name or -lag");
+        return;
+    }
+    if (api_list_begin(call, by_lag, &list) && list_groups(call, &response) &&
+        fill_list(call, &response, by_lag, &list) && put_page(call, &list))
+        api_list_end(call);
+}
+
+/* ---- one ---- */
+
+static bool read_group(struct http_call *call, struct group_view *view, struct group_places *places)
+{
+    if (!group_view_read(call, call->values[0], str_null(), view))
+        return false;
+    if (view->error != KAFKA_NONE) {
+        http_kafka_problem(call, view->error, view->error_text, NULL);
+        return false;
+    }
+    if (!group_places_read(call, &view->name, 1, places))
+        return false;
+    if (places->error == KAFKA_NONE)
+        return true;
+    http_kafka_problem(call, places->error, str_null(), NULL);
+    return false;
+}
+
+void answer_group(struct http_call *call)
+{
+    struct group_places places;
+    struct group_view view;
+    struct buf *to = &call->answer;
+
+    if (!read_group(call, &view, &places))
+        return;
+    json_open(to, NULL, '{');
+    json_put_text(to, "group", view.name);
+    json_put_text(to, "protocol", view.protocol);
+    json_put_text(to, "state", view.state);
+    put_lag(call, view.name, &places, view.member_count > 0, ages_deadline_us(call));
+    json_put_bool(to, "can_reset", api_may(call, ACL_READ, ACL_GROUP, view.name));
+    json_put_bool(to, "can_delete", api_may(call, ACL_DELETE, ACL_GROUP, view.name));
+    json_open(to, "members", '[');
+    for (int32_t i = 0; i < view.member_count; i++) {
+        json_open(to, NULL, '{');
+        json_put_text(to, "id", view.members[i].id);
+        json_put_text(to, "client_id", view.members[i].client_id);
+        json_put_text(to, "host", view.members[i].host);
+        json_put_number(to, "partitions", view.members[i].part_count);
+        json_close(to, '}');
+    }
+    json_close(to, ']');
+    json_close(to, '}');
+    api_respond(call);
+}
+
+void answer_group_offsets(struct http_call *call)
+{
+    struct group_places places;
+    struct group_view view;
+    struct buf *to = &call->answer;
+    int64_t deadline_us;
+
+    if (!read_group(call, &view, &places) || !group_view_find_readers(call, &view))
+        return;
+    deadline_us = ages_deadline_us(call);
+    json_open(to, NULL, '{');
+    json_open(to, "partitions", '[');
+    for (int32_t i = 0; i < places.count; i++) {
+        const struct group_place *place = &places.at[i];
+        const struct member_view *reader = group_view_reader(&view, place->topic, place->partition);
+
+        json_open(to, NULL, '{');
+        json_put_text(to, "topic", place->topic);
+        json_put_number(to, "partition", place->partition);
+        json_put_known(to, "start", place->offsets.start);
+        json_put_known(to, "end", place->offsets.end);
+        json_put_known(to, "committed", place->offsets.committed);
+        json_put_known(to, "lag", group_place_lag(place));
+        put_age(to, group_place_age_ms(call->admin->api, place, deadline_us));
+        json_put_text(to, "member", reader == NULL ? str_null() : reader->id);
+        json_put_text(to, "host", reader == NULL ? str_null() : reader->host);
+        json_close(to, '}');
+    }
+    json_close(to, ']');
+    json_close(to, '}');
+    api_respond(call);
+}
+
+void answer_delete_group(struct http_call *call)
+{
+    struct delete_groups_request request;
+    struct delete_groups_response response;
+
+    message_init(&delete_groups_request_schema, &request);
+    request.groups_names = &call->values[0];
+    request.groups_names_count = 1;
+    if (!ask_or_fail(call, API_DELETE_GROUPS, 2, &request, &response))
+        return;
+    if (response.results_count != 1)
+        http_problem(call, 500, NULL, NULL, "the broker did not answer for the group");
+    else if (response.results[0].error_code != KAFKA_NONE)
+        http_kafka_problem(call, response.results[0].error_code, str_null(), NULL);
+    else
+        http_respond(call, 204, API_JSON);
+}

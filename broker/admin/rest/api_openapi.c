@@ -1,0 +1,18 @@
+#include "broker/admin/rest/api_openapi.h"
+
+#include "broker/admin/console/console.h"
+#include "broker/http/api_read.h"
+
+#include <string.h>
+
+void answer_openapi(struct http_call *call)
+{
+    for (unsigned i = 0; i < console_file_count; i++) {
+        if (strcmp(console_files[i].name, "openapi.json") == 0) {
+            buf_append(&call->answer, console_files[i].packed, console_files[i].packed_length);
+            http_respond_packed(call, 200, API_JSON);
+            return;
+        }
+    }
+    http_problem(call, 404, NULL, NULL, "this daemon was built without it");
+}

@@ -1,0 +1,309 @@
+#include "broker/admin/rest/api_overview.h"
+
+#include "broker/admin/stats/disks.h"
+#include "broker/admin/stats/health_checks.h"
+#include "broker/admin/stats/lag_series.h"
+#include "broker/admin/stats/series.h"
+#include "broker/admin/stats/topic_facts.h"
+#include "broker/group/core/group.h"
+#include "broker/group/group_survey.h"
+#include "broker/http/admin.h"
+#include "broker/http/api_read.h"
+#include "broker/http/ask.h"
+#include "broker/metadata/metadata.h"
+#include "broker/options/options.h"
+#include "broker/request/api_env.h"
+#include "broker/security/authorizer.h"
+#include "broker/server/network.h"
+#include "common/text/json_out.h"
+#include "protocol/api.h"
+
+#include "msg/list_groups.h"
+
+#define LAG_OF_GROUP "lag:" /* a series' name goes on with that of the group */
+
+/* What the caller may see of the topics, in sums. */
+struct topic_sums {
+    const struct http_call *call;
+    int64_t topics;
+    int64_t partitions;
+    int64_t offline;
+    int64_t bytes;
+};
+
+static bool add_topic(void *arg, const struct metadata_topic *topic)
+{
+    struct topic_sums *sums = arg;
+    struct topic_facts facts;
+
+    if (!api_may(sums->call, ACL_DESCRIBE, ACL_TOPIC, metadata_topic_name(topic)))
+        return true;
+    facts = topic_facts(sums->call->admin->api->registry, topic);
+    sums->topics += !topic->internal;
+    sums->partitions += topic->internal ? 0 : topic->partition_count;
+    sums->offline += facts.offline;
+    sums->bytes += facts.bytes;
+    return true;
+}
+
+/* ---- health ---- */
+
+static void put_finding(struct http_call *call, const char *level, const char *link, const char *text)
+{
+    json_open(&call->answer, NULL, '{');
+    json_put_text(&call->answer, "level", str_of(level));
+    json_put_text(&call->answer, "text", str_of(text));
+    json_put_text(&call->answer, "link", str_of(link));
+    json_close(&call->answer, '}');
+}
+
+/* The console page that has the details. */
+static const char *finding_link(enum health_check check, bool alone)
+{
+    if (check == CHECK_DIR_FAILED || check == CHECK_DISK_FULL || check == CHECK_DISK_LOW ||
+        check == CHECK_DISK_FILLING)
+        return "#/disk";
+    if (check == CHECK_DAMAGED || check == CHECK_REQUESTS_FAILING)
+        return NULL;
+    return alone ? "#/topics" : "#/cluster";
+}
+
+static void put_health(struct http_call *call)
+{
+    struct health_report report = health_checks_run(call->admin->api, call->series);
+    bool alone = metadata_is_alone(call->admin->api->metadata);
+    char text[HEALTH_TEXT_BYTES];
+
+    json_open(&call->answer, "health", '[');
+    for (enum health_check check = 0; check < CHECK_COUNT; check++) {
+        if (report.counts[check] == 0)
+            continue;
+        health_check_describe(check, report.counts[check], text);
+        put_finding(call, health_check_level(check) == HEALTH_LEVEL_BAD ? "bad" : "warn",
+                    finding_link(check, alone), text);
+    }
+    if (report.is_incomplete)
+        put_finding(call, "warn", "#/disk", "the free space of a log directory cannot be read");
+    if (health_report_level(&report) == HEALTH_LEVEL_OK)
+        put_finding(call, "ok", NULL,
+                    alone ? "all is well"
+                          : "this broker is healthy, and every partition is fully replicated");
+    json_close(&call->answer, ']');
+}
+
+/* ---- overview ---- */
+
+/* Groups that the caller may see; -1: the broker did not say. */
+static int64_t count_listed_groups(struct http_call *call)
+{
+    struct list_groups_request request;
+    struct list_groups_response response;
+
+    message_init(&list_groups_request_schema, &request);
+    if (ask_broker(call, API_LIST_GROUPS, 4, &request, &response) != PST_OK || response.error_code != 0)
+        return -1;
+    return response.groups_count;
+}
+
+static void put_rate(struct http_call *call, const char *name, enum series_id id)
+{
+    json_put_real(&call->answer, name, series_latest(call->series, id));
+}
+
+static void put_first_steps(struct http_call *call)
+{
+    static const char *const steps[] = {"penstock topics create orders",
+                                        "echo hello | penstock produce -t orders",
+                                        "penstock consume orders -o beginning -e"};
+
+    json_open(&call->answer, "first_steps", '[');
+    for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++)
+        json_put_text(&call->answer, NULL, str_of(steps[i]));
+    json_close(&call->answer, ']');
+}
+
+/* What concerns the broker as a whole, for those who may see that. */
+static void put_cluster(struct http_call *call)
+{
+    struct disks disks = disks_of(call->admin->api->logs);
+    struct buf *to = &call->answer;
+
+    put_health(call);
+    json_put_number(to, "connections", network_connections(call->admin->network));
+    put_rate(call, "written_bytes_per_s", SERIES_WRITTEN_BYTES);
+    put_rate(call, "read_bytes_per_s", SERIES_READ_BYTES);
+    put_rate(call, "records_per_s", SERIES_RECORDS);
+    put_rate(call, "errors_per_s", SERIES_ERRORS);
+    put_rate(call, "broker_errors_per_s", SERIES_BROKER_ERRORS);
+    json_open(to, "disk", '{');
+    json_put_number(to, "total_bytes", disks.total_bytes);
+    json_put_number(to, "free_bytes", disks.free_bytes);
+    json_put_real(to, "full_in_days", series_full_in_days(call->series));
+    json_close(to, '}');
+}
+
+static void put_no_cluster(struct buf *to)
+{
+    static const char *const hidden[] = {"connections",   "written_bytes_per_s", "read_bytes_per_s",
+                                         "records_per_s", "errors_per_s",        "broker_errors_per_s",
+                                         "disk"};
+
+    json_open(to, "health", '[');
+    json_close(to, ']');
+    for (size_t i = 0; i < sizeof hidden / sizeof hidden[0]; i++)
+        json_put_null(to, hidden[i]);
+}
+
+void answer_overview(struct http_call *call)
+{
+    const struct api_env *env = call->admin->api;
+    const struct metadata_image *image = api_image(call);
+    struct str user = call->principal->name;
+    struct lag_series *lags = api_may_cluster(call, ACL_DESCRIBE) ? series_lags(call->series) : NULL;
+    struct topic_sums sums = {.call = call};
+    struct buf *to = &call->answer;
+
+    if (image == NULL)
+        return;
+    metadata_topic_each(image, add_topic, &sums);
+    json_open(to, NULL, '{');
+    json_put_text(to, "version", STR_LITERAL(PENSTOCK_VERSION));
+    json_put_number(to, "node_id", env->node_id);
+    json_put_text(to, "cluster_id", str_of(metadata_cluster_id(env->metadata)));
+    json_put_known(to, "started_ms", series_started_ms(call->series));
+    json_put_number(to, "now_ms", clock_wall_ms(env->clock));
+    json_put_bool(to, "alone", metadata_is_alone(env->metadata));
+    json_put_number(to, "topics", sums.topics);
+    json_put_number(to, "partitions", sums.partitions);
+    json_put_number(to, "offline_partitions", sums.offline);
+    json_put_number(to, "bytes", sums.bytes);
+    json_put_known(to, "groups", count_listed_groups(call));
+    json_put_known(to, "groups_behind", lags == NULL ? -1 : lag_series_count_behind(lags));
+    if (api_may_cluster(call, ACL_DESCRIBE))
+        put_cluster(call);
+    else
+        put_no_cluster(to);
+    json_put_text(to, "user", str_equal_text(user, "ANONYMOUS") ? str_null() : user);
+    json_put_bool(to, "can_write", OPTION_NOW(env->options, http_write));
+    json_put_bool(to, "can_create_topics",
+                  api_may_cluster(call, ACL_CREATE) ||
+                      authorize_any(env->authorizer, call->principal, ACL_CREATE, ACL_TOPIC));
+    json_put_bool(to, "can_see_settings", api_may_cluster(call, ACL_DESCRIBE_CONFIGS));
+    json_put_bool(to, "shows_records", OPTION_NOW(env->options, http_records));
+    if (sums.topics == 0)
+        put_first_steps(call);
+    json_close(to, '}');
+    api_respond(call);
+}
+
+/* ---- charts ---- */
+
+struct group_visibility {
+    const struct http_call *call;
+    bool sees_all;
+};
+
+static void check_group_topics(void *arg, int32_t index, const struct group *group)
+{
+    struct group_visibility *visibility = arg;
+
+    (void)index;
+    visibility->sees_all = true;
+    for (uint32_t i = 0; i < group->offsets.count && visibility->sees_all; i++)
+        visibility->sees_all =
+            api_may(visibility->call, ACL_DESCRIBE, ACL_TOPIC, group->offsets.topics[i].name);
+}
+
+/* A group's series is the sum over all its topics. */
+static bool may_see_lag_series(const struct http_call *call, struct str group)
+{
+    struct group_visibility visibility = {.call = call};
+
+    if (api_may_cluster(call, ACL_DESCRIBE))
+        return true;
+    groups_survey_named(call->admin->api->groups, &group, 1, check_group_topics, &visibility);
+    return visibility.sees_all;
+}
+
+/* Returns how many values there are; -1: the call has ended, for want of such a series or a permission. */
+static int read_named_series(struct http_call *call, struct str name, unsigned steps, double to[SERIES_STEPS])
+{
+    const struct str lag = STR_LITERAL(LAG_OF_GROUP);
+    struct lag_series *lags = series_lags(call->series);
+    int id = series_find(name);
+    int64_t from_ms;
+
+    if (name.length > lag.length && memcmp(name.at, lag.at, lag.length) == 0) {
+        struct str group = str_of_bytes(name.at + lag.length, name.length - lag.length);
+
+        if (!api_require(call, ACL_DESCRIBE, ACL_GROUP, group))
+            return -1;
+        return lags == NULL || !may_see_lag_series(call, group)
+                   ? 0
+                   : (int)lag_series_read(lags, group, steps, to);
+    }
+    if (!api_require_cluster(call, ACL_DESCRIBE))
+        return -1;
+    if (id >= 0)
+        return (int)series_read(call->series, (enum series_id)id, steps, to, &from_ms);
+    http_problem(call, 400, NULL, "names", "names: there is no series '%.*s'", STR_FORMAT(name));
+    return -1;
+}
+
+/* All have the same number of values: what is not known yet is a gap in front. */
+static bool put_series(struct http_call *call, struct str name, unsigned steps)
+{
+    double values[SERIES_STEPS];
+    int count = read_named_series(call, name, steps, values);
+
+    if (count < 0)
+        return false;
+    json_open_named(&call->answer, name, '[');
+    for (unsigned i = (unsigned)count; i < steps; i++)
+        json_put_null(&call->answer, NULL);
+    for (int i = 0; i < count; i++)
+        json_put_real(&call->answer, NULL, values[i]);
+    json_close(&call->answer, ']');
+    return true;
+}
+
+/* Names with commas between them, or that of a group, which may have some in it. */
+static bool put_all_series(struct http_call *call, struct str names, unsigned steps)
+{
+    const struct str lag = STR_LITERAL(LAG_OF_GROUP);
+    struct str name;
+
+    if (names.length > lag.length && memcmp(names.at, lag.at, lag.length) == 0)
+        return put_series(call, names, steps);
+    names = str_items(names);
+    while (str_next_item(&names, &name)) {
+        if (!put_series(call, name, steps))
+            return false;
+    }
+    return true;
+}
+
+void answer_series(struct http_call *call)
+{
+    double values[SERIES_STEPS];
+    int64_t minutes;
+    int64_t from_ms;
+    unsigned steps;
+
+    if (!api_number(call, "minutes", 60, 1, 60, &minutes))
+        return;
+    steps = series_read(call->series, SERIES_CONNECTIONS, (unsigned)minutes * 60 / SERIES_STEP_S, values,
+                        &from_ms);
+    json_open(&call->answer, NULL, '{');
+    json_open(&call->answer, "series", '{');
+    for (unsigned i = 0; i < call->query.count; i++) {
+        if (str_equal_text(call->query.at[i].name, "names") &&
+            !put_all_series(call, call->query.at[i].value, steps))
+            return;
+    }
+    json_close(&call->answer, '}');
+    json_put_number(&call->answer, "step_s", SERIES_STEP_S);
+    json_put_known(&call->answer, "from_ms", steps == 0 ? -1 : from_ms);
+    json_close(&call->answer, '}');
+    api_respond(call);
+}

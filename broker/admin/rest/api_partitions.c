@@ -1,0 +1,228 @@
+#include "broker/admin/rest/api_partitions.h"
+
+#include "broker/admin/rest/api_replicas.h"
+#include "broker/admin/rest/api_topics.h"
+#include "broker/http/admin.h"
+#include "broker/http/api_read.h"
+#include "broker/http/ask.h"
+#include "broker/log/files/log_dir.h"
+#include "broker/metadata/image/image.h"
+#include "broker/partition/registry.h"
+#include "broker/request/api_env.h"
+#include "common/text/json_out.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+#include "msg/alter_replica_log_dirs.h"
+#include "msg/create_partitions.h"
+
+#include <stdlib.h>
+
+#define TIMEOUT_MS 30000
+
+/* ---- what they are ---- */
+
+/* For how long nothing was written in the oldest open transaction; -1: there is none. */
+static int64_t open_transaction_ms(struct log *log, const struct log_offsets *offsets, int64_t now_ms)
+{
+    struct log_producer *producers;
+    int64_t silent_ms = -1;
+    unsigned count;
+
+    if (offsets->last_stable >= offsets->high_watermark || log_producers(log, &producers, &count) != PST_OK)
+        return -1;
+    for (unsigned i = 0; i < count; i++) {
+        if (producers[i].txn_first_offset == offsets->last_stable)
+            silent_ms = now_ms > producers[i].last_timestamp_ms ? now_ms - producers[i].last_timestamp_ms : 0;
+    }
+    free(producers);
+    return silent_ms;
+}
+
+static int64_t oldest_time(struct log *log, const struct log_offsets *offsets)
+{
+    int64_t offset;
+    int64_t timestamp_ms;
+    int32_t epoch;
+
+    if (log_is_offline(log) || offsets->start == offsets->high_watermark ||
+        log_find_time(log, 0, offsets->high_watermark, &offset, &timestamp_ms, &epoch) != PST_OK)
+        return -1;
+    return timestamp_ms;
+}
+
+static void put_log(struct buf *to, struct log *log, int64_t now_ms, bool shows_dir)
+{
+    struct log_offsets offsets = log_offsets(log);
+
+    json_put_number(to, "start", offsets.start);
+    json_put_number(to, "end", offsets.end);
+    json_put_number(to, "bytes", log_size_bytes(log));
+    json_put_text(to, "dir", shows_dir ? str_of(log_dir_path(log_dir_of(log))) : str_null());
+    json_put_bool(to, "online", !log_is_offline(log));
+    json_put_known(to, "oldest_ms", oldest_time(log, &offsets));
+    json_put_known(to, "newest_ms", log_newest_time(log));
+    json_put_number(to, "last_stable", offsets.last_stable);
+    json_put_known(to, "open_transaction_ms", open_transaction_ms(log, &offsets, now_ms));
+}
+
+/* Its log could not be opened, or others have it. */
+static void put_no_log(struct buf *to, bool online)
+{
+    static const char *const unknown[] = {"start", "end", "bytes", "dir"};
+    static const char *const unknown_too[] = {"oldest_ms", "newest_ms", "last_stable", "open_transaction_ms"};
+
+    for (size_t i = 0; i < sizeof unknown / sizeof unknown[0]; i++)
+        json_put_null(to, unknown[i]);
+    json_put_bool(to, "online", online);
+    for (size_t i = 0; i < sizeof unknown_too / sizeof unknown_too[0]; i++)
+        json_put_null(to, unknown_too[i]);
+}
+
+static void put_partition_facts(struct http_call *call, const struct metadata_image *image,
+                                const struct metadata_topic *topic, int32_t index)
+{
+    struct partition *partition = NULL;
+    struct log *log = NULL;
+    unsigned visit;
+
+    json_open(&call->answer, NULL, '{');
+    json_put_number(&call->answer, "partition", index);
+    if (registry_find(call->admin->api->registry, metadata_topic_name(topic), index, &partition) == PST_OK)
+        log = partition_enter_any(partition, &visit);
+    if (log != NULL) {
+        put_log(&call->answer, log, clock_wall_ms(call->admin->api->clock),
+                api_may_cluster(call, ACL_DESCRIBE));
+        partition_leave(partition, visit);
+    } else {
+        put_no_log(&call->answer,
+                   partition == NULL && topic->partitions[index]->leader != METADATA_NO_LEADER);
+    }
+    partition_unref(partition);
+    put_replicas(call, image, topic, index);
+    json_close(&call->answer, '}');
+}
+
+void answer_partitions(struct http_call *call)
+{
+    const struct metadata_image *image;
+    const struct metadata_topic *topic;
+    int64_t after;
+    int64_t limit;
+    int64_t end;
+
+    if (!api_number(call, "after", -1, -1, INT32_MAX, &after) ||
+        !api_number(call, "limit", API_LIMIT, 1, API_LIMIT_MAX, &limit))
+        return;
+    topic = api_topic(call);
+    image = topic == NULL ? NULL : api_image(call);
+    if (image == NULL)
+        return;
+    end = after + 1 + limit < topic->partition_count ? after + 1 + limit : topic->partition_count;
+    json_open(&call->answer, NULL, '{');
+    json_put_number(&call->answer, "total", topic->partition_count);
+    json_put_text(&call->answer, "next",
+                  end == topic->partition_count ? str_null()
+                                                : str_of(arena_printf(call->arena, "%d", (int)end - 1)));
+    json_open(&call->answer, "partitions", '[');
+    for (int64_t i = after + 1; i < end; i++)
+        put_partition_facts(call, image, topic, (int32_t)i);
+    json_close(&call->answer, ']');
+    json_close(&call->answer, '}');
+    api_respond(call);
+}
+
+/* ---- more of them ---- */
+
+static bool read_wanted_count(struct http_call *call, int64_t *ret)
+{
+    struct json_reader reader = api_body(call);
+    struct str name;
+
+    *ret = -1;
+    json_enter(&reader, '{');
+    while (json_more(&reader, '}') && json_name(&reader, &name)) {
+        if (str_equal_text(name, "count"))
+            json_number(&reader, ret);
+        else
+            api_body_unknown(&reader);
+    }
+    if (reader.problem == NULL && (*ret < 0 || *ret > INT32_MAX))
+        json_fail(&reader, "\"count\" is how many partitions there are to be");
+    return api_body_end(call, &reader);
+}
+
+static bool has_last_partition(const struct metadata_image *image, const void *arg)
+{
+    const struct create_partitions_request_topic *topic = arg;
+
+    return metadata_has_partition(image, topic->name, topic->count - 1);
+}
+
+void answer_more_partitions(struct http_call *call)
+{
+    struct create_partitions_request_topic topic;
+    struct create_partitions_request request;
+    struct create_partitions_response response;
+    int64_t count;
+
+    if (!read_wanted_count(call, &count))
+        return;
+    message_init(&create_partitions_request_topic_schema, &topic);
+    topic.name = call->values[0];
+    topic.count = (int32_t)count;
+    topic.assignments_count = -1;
+    message_init(&create_partitions_request_schema, &request);
+    request.topics = &topic;
+    request.topics_count = 1;
+    request.timeout_ms = TIMEOUT_MS;
+    if (!ask_or_fail(call, API_CREATE_PARTITIONS, 3, &request, &response))
+        return;
+    if (response.results_count != 1) {
+        http_problem(call, 500, NULL, NULL, "the broker answered for %d topics", response.results_count);
+    } else if (response.results[0].error_code != KAFKA_NONE) {
+        http_kafka_problem(call, response.results[0].error_code, response.results[0].error_message, "count");
+    } else {
+        api_await_change(call, has_last_partition, &topic);
+        json_open(&call->answer, NULL, '{');
+        json_put_number(&call->answer, "partitions", count);
+        json_close(&call->answer, '}');
+        api_respond(call);
+    }
+}
+
+/* ---- to another disk ---- */
+
+void answer_move_partition(struct http_call *call)
+{
+    struct alter_replica_log_dirs_request_alter_replica_log_dir_topic topic;
+    struct alter_replica_log_dirs_request_alter_replica_log_dir dir;
+    struct alter_replica_log_dirs_request request;
+    struct alter_replica_log_dirs_response response;
+    int64_t index;
+    int32_t partition;
+
+    if (!api_segment_number(call, 1, INT32_MAX, &index))
+        return;
+    message_init(&alter_replica_log_dirs_request_alter_replica_log_dir_schema, &dir);
+    if (!api_body_text(call, "dir", "\"dir\" is the log directory that it is to be in", &dir.path))
+        return;
+    partition = (int32_t)index;
+    message_init(&alter_replica_log_dirs_request_alter_replica_log_dir_topic_schema, &topic);
+    topic.name = call->values[0];
+    topic.partitions = &partition;
+    topic.partitions_count = 1;
+    dir.topics = &topic;
+    dir.topics_count = 1;
+    message_init(&alter_replica_log_dirs_request_schema, &request);
+    request.dirs = &dir;
+    request.dirs_count = 1;
+    if (!ask_or_fail(call, API_ALTER_REPLICA_LOG_DIRS, 2, &request, &response))
+        return;
+    if (response.results_count != 1 || response.results[0].partitions_count != 1)
+        http_problem(call, 500, NULL, NULL, "the broker did not answer for the partition");
+    else if (response.results[0].partitions[0].error_code != KAFKA_NONE)
+        http_kafka_problem(call, response.results[0].partitions[0].error_code, str_null(), "dir");
+    else
+        http_respond(call, 202, API_JSON);
+}

@@ -1,0 +1,205 @@
+#include "broker/admin/rest/api_record.h"
+
+#include "broker/admin/search/record_json.h"
+#include "broker/admin/search/record_scan.h"
+#include "broker/http/admin.h"
+#include "broker/http/api_read.h"
+#include "broker/options/options.h"
+#include "broker/partition/registry.h"
+#include "broker/request/api_env.h"
+#include "common/text/json_out.h"
+
+#define SHOWN_BYTES  65536u /* of a key, a value or a header */
+#define INFLATED_MAX (256u << 20)
+
+/* Sees the record while it is in memory. */
+typedef void (*record_fn)(struct http_call *call, const struct record_view *view);
+
+/* PST_EOF: the batch has no such record. */
+static enum pst_status find_in_batch(struct http_call *call, const struct record_scan *scan, int64_t offset,
+                                     const struct record_batch_info *batch, const uint8_t *bytes,
+                                     record_fn fn)
+{
+    struct record_walker *walker;
+    struct record record;
+    enum pst_status status = record_walker_open(bytes, batch->size_bytes, INFLATED_MAX, &walker);
+
+    if (status != PST_OK)
+        return status;
+    do
+        status = record_walker_next(walker, &record);
+    while (status == PST_OK && record.offset != offset);
+    if (status == PST_OK)
+        fn(call, &(struct record_view){.partition = scan->partition->index,
+                                       .batch = batch,
+                                       .record = &record,
+                                       .state = scan->state,
+                                       .bytes_max = SHOWN_BYTES,
+                                       .hidden = !call->admin->api->options->http_records});
+    record_walker_close(walker);
+    return status;
+}
+
+static void explain_missing_record(struct http_call *call, const struct record_scan *scan, int64_t offset,
+                                   enum pst_status status)
+{
+    struct log_offsets offsets = {0};
+    const char *reason =
+        "there is no record at this offset: it is a transaction marker, or compaction removed it";
+    unsigned visit;
+    struct log *log = partition_enter_any(scan->partition, &visit);
+
+    if (log != NULL) {
+        offsets = log_offsets(log);
+        partition_leave(scan->partition, visit);
+    }
+    if (status != PST_EOF && status != PST_OUT_OF_RANGE && status != PST_NOT_FOUND) {
+        http_problem(call, 503, NULL, "offset", "the record cannot be read: %s",
+                     status == PST_CORRUPT                       ? "its batch is damaged"
+                     : status == PST_FULL || status == PST_NOMEM ? "its batch is too large"
+                                                                 : "the partition is offline on this broker");
+        return;
+    }
+    if (offset < offsets.start)
+        reason = "the record is deleted: the partition begins later";
+    else if (offset >= offsets.high_watermark)
+        reason = "there is no record at this offset yet";
+    else if (!scan->reads_uncommitted && offset >= offsets.last_stable)
+        reason = "an open transaction holds this record back; isolation=read_uncommitted shows it";
+    else if (!scan->reads_uncommitted && scan->state == BATCH_ABORTED)
+        reason = "the record's transaction was aborted; isolation=read_uncommitted shows it";
+    http_problem(call, 404, NULL, "offset", "%s", reason);
+}
+
+/* Calls fn, or ends the call with a problem. */
+static void with_record(struct http_call *call, record_fn fn)
+{
+    struct record_batch_info batch;
+    struct partition *partition;
+    struct record_scan scan;
+    const uint8_t *bytes;
+    int64_t index, offset;
+    enum pst_status status;
+    bool uncommitted;
+
+    if (!api_require(call, ACL_READ, ACL_TOPIC, call->values[0]) ||
+        !api_segment_number(call, 1, INT32_MAX, &index) ||
+        !api_segment_number(call, 2, INT64_MAX - 1, &offset))
+        return;
+    if (!record_scan_read_isolation(&call->query, &uncommitted)) {
+        http_problem(call, 400, NULL, "isolation", ISOLATION_VALUES);
+        return;
+    }
+    if (registry_find(call->admin->api->registry, call->values[0], (int32_t)index, &partition) != PST_OK) {
+        http_problem(call, 404, "UNKNOWN_TOPIC_OR_PARTITION", NULL,
+                     "this broker has no replica of such a partition");
+        return;
+    }
+    record_scan_begin(&scan, partition, offset, offset + 1);
+    scan.reads_uncommitted = uncommitted;
+    status = record_scan_next(&scan, &batch, &bytes);
+    if (status == PST_OK)
+        status = find_in_batch(call, &scan, offset, &batch, bytes, fn);
+    if (status != PST_OK)
+        explain_missing_record(call, &scan, offset, status);
+    record_scan_end(&scan);
+    partition_unref(partition);
+}
+
+/* Where to look for the neighbours: compaction and transactions leave gaps. */
+static void put_neighbours(struct http_call *call, const struct record_view *view)
+{
+    struct log_offsets offsets = {0};
+    int64_t offset = view->record->offset;
+    struct partition *partition;
+    struct log *log;
+    unsigned visit;
+    bool uncommitted;
+
+    record_scan_read_isolation(&call->query, &uncommitted);
+    if (registry_find(call->admin->api->registry, call->values[0], view->partition, &partition) == PST_OK) {
+        log = partition_enter_any(partition, &visit);
+        if (log != NULL) {
+            offsets = log_offsets(log);
+            partition_leave(partition, visit);
+        }
+        partition_unref(partition);
+    }
+    json_put_known(&call->answer, "previous", offset > offsets.start ? offset - 1 : -1);
+    json_put_known(&call->answer, "next",
+                   offset + 1 < (uncommitted ? offsets.high_watermark : offsets.last_stable) ? offset + 1
+                                                                                             : -1);
+}
+
+static void answer_with_record(struct http_call *call, const struct record_view *view)
+{
+    json_open(&call->answer, NULL, '{');
+    record_json_put(view, &call->answer);
+    put_neighbours(call, view);
+    json_close(&call->answer, '}');
+    api_respond(call);
+}
+
+void answer_record(struct http_call *call)
+{
+    with_record(call, answer_with_record);
+}
+
+/* Somebody's bytes must not become a page of ours. */
+static void put_part(struct http_call *call, struct str bytes, const char *name)
+{
+    if (!call->admin->api->options->http_records) {
+        http_problem(call, 403, NULL, NULL, "penstock.http.records=false hides what records hold");
+        return;
+    }
+    if (str_is_null(bytes)) {
+        http_problem(call, 404, NULL, NULL, "the record's %s is null", name);
+        return;
+    }
+    buf_append_str(&call->answer, bytes);
+    http_header(call, "Content-Disposition", "attachment; filename=\"record.bin\"");
+    http_header(call, "Content-Security-Policy", "sandbox; default-src 'none'");
+    http_respond(call, 200, "application/octet-stream");
+}
+
+static void answer_with_key(struct http_call *call, const struct record_view *view)
+{
+    put_part(call, view->record->key, "key");
+}
+
+static void answer_with_value(struct http_call *call, const struct record_view *view)
+{
+    put_part(call, view->record->value, "value");
+}
+
+static void answer_with_header(struct http_call *call, const struct record_view *view)
+{
+    struct str rest = view->record->raw_headers;
+    struct record_header header;
+    int64_t index;
+
+    if (!api_segment_number(call, 3, INT32_MAX, &index))
+        return;
+    while (record_header_next(&rest, &header)) {
+        if (index-- == 0) {
+            put_part(call, header.value, "header");
+            return;
+        }
+    }
+    http_problem(call, 404, NULL, NULL, "the record has fewer headers");
+}
+
+void answer_record_key(struct http_call *call)
+{
+    with_record(call, answer_with_key);
+}
+
+void answer_record_value(struct http_call *call)
+{
+    with_record(call, answer_with_value);
+}
+
+void answer_record_header(struct http_call *call)
+{
+    with_record(call, answer_with_header);
+}

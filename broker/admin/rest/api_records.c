@@ -1,0 +1,255 @@
+#include "broker/admin/rest/api_records.h"
+
+#include "broker/admin/rest/api_topics.h"
+#include "broker/admin/search/bookmarks.h"
+#include "broker/admin/search/search.h"
+#include "broker/admin/stats/topic_facts.h"
+#include "broker/http/admin.h"
+#include "broker/http/api_read.h"
+#include "broker/metadata/image/image.h"
+#include "broker/partition/registry.h"
+#include "broker/request/api_env.h"
+
+#define VALUE_BYTES     4096
+#define VALUE_BYTES_MAX (1 << 20)
+
+/* ---- the partitions ---- */
+
+/* All there is for consumers; false: the partition cannot be read. */
+static bool measure_source(struct search *search, struct search_source *source)
+{
+    struct partition *partition;
+    struct log *log;
+    unsigned visit;
+
+    if (registry_find(search->call->admin->api->registry, search->topic, source->partition, &partition) !=
+        PST_OK)
+        return false;
+    log = partition_enter(partition, &visit);
+    if (log != NULL) {
+        struct log_offsets offsets = log_offsets(log);
+
+        source->low = offsets.start;
+        source->high = search->reads_uncommitted ? offsets.high_watermark : offsets.last_stable;
+        search->held_back += offsets.high_watermark - source->high;
+        partition_leave(partition, visit);
+    }
+    partition_unref(partition);
+    return log != NULL;
+}
+
+static bool add_sources(struct search *search, const struct metadata_topic *topic)
+{
+    struct http_call *call = search->call;
+
+    search->topic_id = topic->id;
+    search->partition_count = topic->partition_count;
+    search->wanted = http_query_find(&call->query, "partition");
+    search->sources = arena_array(call->arena, (size_t)topic->partition_count, sizeof search->sources[0]);
+    if (search->sources == NULL) {
+        api_no_memory(call);
+        return false;
+    }
+    for (int32_t i = 0; i < topic->partition_count; i++) {
+        struct search_source *source = &search->sources[search->source_count];
+
+        *source = (struct search_source){.partition = i, .returned = -1};
+        if (!search_wants_partition(search, i))
+            continue;
+        if (measure_source(search, source))
+            search->source_count++;
+        else
+            search->left_out++;
+    }
+    if (search->source_count > 0)
+        return true;
+    http_problem(call, 404, NULL, "partition", "no such partition can be read on this broker");
+    return false;
+}
+
+/* ---- where it begins ---- */
+
+struct resume_place {
+    int64_t partition;
+    int64_t offset;
+};
+
+static bool read_resume_place(struct str text, struct resume_place *ret)
+{
+    const char *sign = memchr(text.at, '=', text.length);
+    size_t length = sign == NULL ? 0 : (size_t)(sign - text.at);
+
+    return sign != NULL && str_parse_i64(str_of_bytes(text.at, length), &ret->partition) &&
+           str_parse_i64(str_of_bytes(sign + 1, text.length - length - 1), &ret->offset) && ret->offset >= 0;
+}
+
+static void end_source_before(struct search_source *source, int64_t offset)
+{
+    source->high = offset < source->low ? source->low : offset < source->high ? offset : source->high;
+}
+
+static void resume_source(const struct search *search, struct search_source *source, int64_t offset)
+{
+    if (search->newest)
+        end_source_before(source, offset);
+    else if (offset > source->low)
+        source->low = offset;
+}
+
+/* Takes the ",4-" off the end of a follower's places: the partitions from 4 on did not exist then. */
+static int64_t take_first_new(struct str *places)
+{
+    const char *comma = places->length == 0 ? NULL : memrchr(places->at, ',', places->length);
+    size_t length = comma == NULL ? 0 : (size_t)(comma - places->at);
+    int64_t first;
+
+    if (comma == NULL || places->at[places->length - 1] != '-' ||
+        !str_parse_i64(str_of_bytes(comma + 1, places->length - length - 2), &first))
+        return INT64_MAX;
+    places->length = length;
+    return first;
+}
+
+/* "0=12,3=7" as an earlier answer gave it, partitions ascending: the others are done. */
+static bool resume_sources(struct search *search, struct str places)
+{
+    int64_t first_new = take_first_new(&places);
+    struct str rest = str_items(places);
+    struct resume_place place = {.partition = -1};
+    struct str text;
+
+    for (int32_t i = 0; i < search->source_count; i++) {
+        struct search_source *source = &search->sources[i];
+        int64_t done = search->newest ? source->low : source->high;
+
+        while (place.partition < source->partition && str_next_item(&rest, &text)) {
+            int64_t before = place.partition;
+
+            if (!read_resume_place(text, &place) || place.partition <= before)
+                return false;
+        }
+        if (source->partition < first_new)
+            resume_source(search, source, place.partition == source->partition ? place.offset : done);
+    }
+    return true;
+}
+
+static bool has_start(struct str text, const char *start, struct str *ret_rest)
+{
+    size_t length = strlen(start);
+
+    if (text.length < length || memcmp(text.at, start, length) != 0)
+        return false;
+    *ret_rest = str_of_bytes(text.at + length, text.length - length);
+    return true;
+}
+
+static bool place_sources(struct search *search, struct str from)
+{
+    struct str rest;
+    int64_t number = 0;
+
+    search->newest = from.length == 0 || str_equal_text(from, "newest") || has_start(from, "newest:", &rest);
+    if (from.length == 0 || str_equal_text(from, "newest") || str_equal_text(from, "oldest"))
+        return true;
+    if (has_start(from, "newest:", &rest) || has_start(from, "at:", &rest))
+        return resume_sources(search, rest);
+    if (has_start(from, "t", &rest) && !str_parse_i64(rest, &number))
+        return false;
+    if (from.at[0] != 't' && !str_equal_text(from, "end") && !str_parse_i64(from, &number))
+        return false;
+    for (int32_t i = 0; i < search->source_count; i++) {
+        struct search_source *source = &search->sources[i];
+
+        if (from.at[0] == 't')
+            source->low = topic_offset_at(search->call->admin->api->registry, search->topic,
+                                          source->partition, number, source->high);
+        else if (str_equal_text(from, "end") || number > source->high)
+            source->low = source->high;
+        else if (number > source->low)
+            source->low = number;
+    }
+    return true;
+}
+
+/* An offset, or "t" and a time. */
+static bool read_until(struct search *search, struct str until)
+{
+    struct str rest;
+    int64_t number;
+
+    search->until_ms = INT64_MAX;
+    if (until.length == 0)
+        return true;
+    if (has_start(until, "t", &rest))
+        return str_parse_i64(rest, &search->until_ms);
+    if (!str_parse_i64(until, &number))
+        return false;
+    for (int32_t i = 0; i < search->source_count; i++)
+        end_source_before(&search->sources[i], number);
+    return true;
+}
+
+/* ---- the search ---- */
+
+static bool read_places(struct search *search)
+{
+    const struct http_query *query = &search->call->query;
+    struct str from = http_query_find(query, "from");
+    struct str id_text;
+    struct uuid id;
+
+    if (has_start(from, "kept:", &id_text) && uuid_parse(id_text, &id)) {
+        from = bookmarks_find(search->call->admin->bookmarks, search->topic, &id, search->call->arena);
+        if (str_is_null(from)) {
+            http_problem(search->call, 410, NULL, "from",
+                         "where this search has paused is no longer known: begin it again");
+            return false;
+        }
+    }
+    if (!place_sources(search, from)) {
+        http_problem(search->call, 400, NULL, "from",
+                     "newest, oldest, end, an offset, t and a time in ms, or what an answer gave as resume");
+        return false;
+    }
+    if (!read_until(search, http_query_find(query, "until"))) {
+        http_problem(search->call, 400, NULL, "until", "an offset, or t and a time in ms");
+        return false;
+    }
+    for (int32_t i = 0; i < search->source_count; i++)
+        search->sources[i].total = search->sources[i].high - search->sources[i].low;
+    return true;
+}
+
+static bool read_filter(struct search *search)
+{
+    char reason[FILTER_REASON_BYTES] = "out of memory";
+
+    if (record_filter_read(&search->call->query, &search->filter, reason) == PST_OK)
+        return true;
+    record_filter_free(&search->filter);
+    http_problem(search->call, 400, NULL, NULL, "%s", reason);
+    return false;
+}
+
+void answer_records(struct http_call *call)
+{
+    struct search search = {.call = call, .topic = call->values[0], .follow = api_flag(call, "follow")};
+    const struct metadata_topic *topic;
+    int64_t limit, bytes_max;
+
+    if (!record_scan_read_isolation(&call->query, &search.reads_uncommitted)) {
+        http_problem(call, 400, NULL, "isolation", ISOLATION_VALUES);
+        return;
+    }
+    if (!api_number(call, "limit", 50, 1, SEARCH_FOUND_MAX, &limit) ||
+        !api_number(call, "max_bytes", VALUE_BYTES, 0, VALUE_BYTES_MAX, &bytes_max) ||
+        !api_require(call, ACL_READ, ACL_TOPIC, search.topic))
+        return;
+    topic = api_topic(call);
+    if (topic == NULL || !add_sources(&search, topic) || !read_places(&search) || !read_filter(&search))
+        return;
+    search.limit = (uint32_t)limit;
+    search.bytes_max = (size_t)bytes_max;
+    search_run(&search);
+}

@@ -1,0 +1,10 @@
+/* /api/v1/topics/T/records: looking for records, and reading the newest.
+ */
+#ifndef PENSTOCK_BROKER_ADMIN_REST_API_RECORDS_H
+#define PENSTOCK_BROKER_ADMIN_REST_API_RECORDS_H
+
+#include "broker/http/http_call.h"
+
+void answer_records(struct http_call *call);
+
+#endif

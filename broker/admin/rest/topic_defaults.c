@@ -1,0 +1,84 @@
+#include "broker/admin/rest/topic_defaults.h"
+
+#include "broker/api/admin/config_entries.h"
+#include "broker/http/admin.h"
+#include "broker/http/http_call.h"
+#include "broker/options/options.h"
+#include "broker/partition/topic_config.h"
+#include "broker/request/api_env.h"
+
+#include <semaphore.h>
+
+#define TEXT_BYTES_MAX 65536
+
+struct defaults_job {
+    struct worker_job job;
+    struct http_call *call;
+    struct describe_configs_response_result *settings;
+    sem_t done;
+};
+
+static struct str no_override(const void *overrides, struct str name)
+{
+    (void)overrides;
+    (void)name;
+    return str_null();
+}
+
+/* Of the option that decides, whatever its unit. */
+static int8_t coarser_source(const struct broker_options *file, const struct option_row *row)
+{
+    for (; row != NULL; row = options_fallback(row)) {
+        if (options_is_set(file, row))
+            return SOURCE_STATIC_BROKER;
+    }
+    return SOURCE_DEFAULT;
+}
+
+static void fill_default(const struct http_call *call, config_entry *setting)
+{
+    const struct api_env *env = call->admin->api;
+    const struct topic_config_row *row = topic_config_find(setting->name);
+    bool own = setting->config_source == SOURCE_TOPIC;
+    struct describe_configs_response_synonym *synonyms;
+    struct buf text;
+
+    if (row == NULL || row->option == NULL || setting->synonyms_count > own)
+        return;
+    synonyms = arena_array(call->arena, 2, sizeof *synonyms);
+    if (synonyms == NULL)
+        return;
+    if (own)
+        synonyms[0] = setting->synonyms[0];
+    buf_init(&text, TEXT_BYTES_MAX);
+    topic_config_value(row, no_override, NULL, env->options, &text);
+    synonyms[own] = (struct describe_configs_response_synonym){
+        .name = str_of(row->option),
+        .value = str_of(arena_str_dup(call->arena, buf_view(&text))),
+        .source = coarser_source(env->file_options, options_find(row->option))};
+    buf_free(&text);
+    if (!own)
+        setting->config_source = synonyms[0].source;
+    setting->synonyms = synonyms;
+    setting->synonyms_count = 1 + own;
+}
+
+static void fill_defaults(struct worker_job *job)
+{
+    struct defaults_job *defaults = CONTAINER_OF(job, struct defaults_job, job);
+
+    for (int32_t i = 0; i < defaults->settings->configs_count; i++)
+        fill_default(defaults->call, &defaults->settings->configs[i]);
+    sem_post(&defaults->done);
+}
+
+void topic_defaults_fill(struct http_call *call, struct describe_configs_response_result *settings)
+{
+    struct defaults_job defaults = {.job.run = fill_defaults, .call = call, .settings = settings};
+
+    sem_init(&defaults.done, 0, 0);
+    workers_submit(call->admin->api->control, &defaults.job);
+    while (sem_wait(&defaults.done) != 0) /* a signal */
+        ;
+    sem_destroy(&defaults.done);
+}

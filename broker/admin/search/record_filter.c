@@ -1,0 +1,193 @@
+#include "broker/admin/search/record_filter.h"
+
+#include "common/text/json_reader.h"
+
+#include <stdio.h>
+
+#define JSON_BYTES_MAX     (16u << 20) /* of a value that is read as JSON */
+#define SCRATCH_BYTES_KEPT (1u << 20)
+
+static enum pst_status make_regex(struct str pattern, struct regex **ret, char reason[FILTER_REASON_BYTES])
+{
+    char fault[REGEX_ERROR_BYTES];
+    enum pst_status status = str_is_null(pattern) ? PST_OK : regex_new_search(pattern, ret, fault);
+
+    if (status == PST_INVALID)
+        snprintf(reason, FILTER_REASON_BYTES, "match=regex: %s", fault);
+    return status;
+}
+
+/* NULL: fine. */
+static const char *read_filter_path(struct record_filter *filter)
+{
+    if (str_is_null(filter->path))
+        return filter->equals.length > 0 ? "equals needs a path, such as $.customer.id" : NULL;
+    if (str_is_null(filter->equals))
+        return "add equals= with the value to look for";
+    return json_path_parse(filter->path, &filter->steps);
+}
+
+static struct str not_empty(struct str text)
+{
+    return text.length == 0 ? str_null() : text;
+}
+
+enum pst_status record_filter_read(const struct http_query *query, struct record_filter *ret,
+                                   char reason[FILTER_REASON_BYTES])
+{
+    struct str match = not_empty(http_query_find(query, "match"));
+    struct str header = not_empty(http_query_find(query, "header"));
+    const char *colon = str_is_null(header) ? NULL : memchr(header.at, ':', header.length);
+    const char *problem;
+    enum pst_status status;
+
+    *ret = (struct record_filter){.key = not_empty(http_query_find(query, "key")),
+                                  .value = not_empty(http_query_find(query, "value")),
+                                  .header_name = header,
+                                  .path = not_empty(http_query_find(query, "path")),
+                                  .equals = http_query_find(query, "equals")};
+    buf_init(&ret->scratch, JSON_BYTES_MAX);
+    if (colon != NULL) {
+        ret->header_name.length = (size_t)(colon - header.at);
+        ret->header_value = str_of_bytes(colon + 1, header.length - ret->header_name.length - 1);
+    }
+    problem = read_filter_path(ret);
+    if (problem != NULL) {
+        snprintf(reason, FILTER_REASON_BYTES, "path: %s", problem);
+        return PST_INVALID;
+    }
+    if (str_is_null(match) || str_equal_text(match, "text"))
+        return PST_OK;
+    if (!str_equal_text(match, "regex")) {
+        snprintf(reason, FILTER_REASON_BYTES, "match: text or regex");
+        return PST_INVALID;
+    }
+    status = make_regex(ret->key, &ret->key_regex, reason);
+    return status == PST_OK ? make_regex(ret->value, &ret->value_regex, reason) : status;
+}
+
+void record_filter_free(struct record_filter *filter)
+{
+    regex_free(filter->key_regex);
+    regex_free(filter->value_regex);
+    buf_free(&filter->scratch);
+}
+
+bool record_filter_is_empty(const struct record_filter *filter)
+{
+    return str_is_null(filter->key) && str_is_null(filter->value) && str_is_null(filter->header_name) &&
+           str_is_null(filter->path);
+}
+
+/* The tests below return PST_OK for a match, PST_NOT_FOUND for none, and anything else if they cannot tell.
+ */
+
+static enum pst_status find_in_bytes(struct str bytes, struct str wanted, struct regex *regex)
+{
+    if (str_is_null(wanted))
+        return PST_OK;
+    if (str_is_null(bytes))
+        return PST_NOT_FOUND;
+    if (regex != NULL)
+        return regex_search(regex, bytes);
+    return memmem(bytes.at, bytes.length, wanted.at, wanted.length) != NULL ? PST_OK : PST_NOT_FOUND;
+}
+
+/* Without a schema registry's prefix (0 and an id, or 1 and a GUID) and without a byte order mark. */
+static struct str json_document_of(struct str bytes)
+{
+    size_t skipped = bytes.length > 5 && bytes.at[0] == 0    ? 5
+                     : bytes.length > 17 && bytes.at[0] == 1 ? 17
+                                                             : 0;
+
+    if (bytes.length - skipped >= 3 && memcmp(bytes.at + skipped, "\xef\xbb\xbf", 3) == 0)
+        skipped += 3;
+    return str_of_bytes(bytes.at + skipped, bytes.length - skipped);
+}
+
+/* A copy that the JSON reader may overwrite; NULL: too large, or out of memory. */
+static char *copy_for_reader(struct record_filter *filter, struct str document)
+{
+    buf_reset_to(&filter->scratch, SCRATCH_BYTES_KEPT);
+    buf_append_str(&filter->scratch, document);
+    buf_put_u8(&filter->scratch, 0);
+    return filter->scratch.status == PST_OK ? (char *)filter->scratch.at : NULL;
+}
+
+/* Decodes all strings in place and keeps their quotes.  An invalid string ends the result. */
+static struct str decode_json_strings(char *document, size_t length)
+{
+    struct json_reader reader = json_reader_of(document, length);
+    char *to = document;
+    struct str text;
+
+    while (reader.at < reader.end) {
+        if (*reader.at != '"') {
+            *to++ = *reader.at++;
+        } else if (json_text(&reader, &text)) {
+            *to++ = '"';
+            memmove(to, text.at, text.length);
+            to += text.length;
+            *to++ = '"';
+        }
+    }
+    return str_of_bytes(document, (size_t)(to - document));
+}
+
+static enum pst_status find_in_part(struct record_filter *filter, struct str bytes, struct str wanted,
+                                    struct regex *regex)
+{
+    enum pst_status status = find_in_bytes(bytes, wanted, regex);
+    char *copy;
+
+    if (status != PST_NOT_FOUND || bytes.length == 0 || memchr(bytes.at, '\\', bytes.length) == NULL)
+        return status;
+    bytes = json_document_of(bytes);
+    copy = copy_for_reader(filter, bytes);
+    return copy == NULL ? PST_FULL : find_in_bytes(decode_json_strings(copy, bytes.length), wanted, regex);
+}
+
+static enum pst_status find_in_headers(struct record_filter *filter, struct str raw_headers)
+{
+    enum pst_status status = str_is_null(filter->header_name) ? PST_OK : PST_NOT_FOUND;
+    struct record_header header;
+
+    while (status == PST_NOT_FOUND && record_header_next(&raw_headers, &header)) {
+        if (str_equal(header.key, filter->header_name))
+            status = find_in_part(filter, header.value, filter->header_value, NULL);
+    }
+    return status;
+}
+
+static enum pst_status find_at_path(struct record_filter *filter, struct str value)
+{
+    char *copy;
+
+    if (str_is_null(filter->path))
+        return PST_OK;
+    if (value.length == 0)
+        return PST_NOT_FOUND;
+    value = json_document_of(value);
+    copy = copy_for_reader(filter, value);
+    return copy == NULL ? PST_FULL : json_path_equals(&filter->steps, copy, value.length, filter->equals);
+}
+
+/* False: the record does not match, whatever the other tests say. */
+static bool may_match(enum pst_status status, bool *is_certain)
+{
+    *is_certain = *is_certain && status == PST_OK;
+    return status != PST_NOT_FOUND;
+}
+
+bool record_filter_fits(struct record_filter *filter, const struct record *record)
+{
+    bool is_certain = true;
+
+    if (!may_match(find_in_part(filter, record->key, filter->key, filter->key_regex), &is_certain) ||
+        !may_match(find_in_part(filter, record->value, filter->value, filter->value_regex), &is_certain) ||
+        !may_match(find_in_headers(filter, record->raw_headers), &is_certain) ||
+        !may_match(find_at_path(filter, record->value), &is_certain))
+        return false;
+    filter->undecided += !is_certain;
+    return is_certain;
+}

@@ -1,0 +1,216 @@
+#include "broker/admin/search/record_scan.h"
+
+#include "broker/http/http_path.h"
+#include "broker/log/repair.h"
+#include "common/os/page_cache.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#define READ_BYTES       (1u << 20)
+#define LARGE_PAGE_BYTES (INT64_C(2) << 20)
+#define WARMS_MAX        16 /* in a row: others may take the pages away again */
+
+#ifndef RWF_DONTCACHE
+#define RWF_DONTCACHE 0x80 /* Linux 6.14 */
+#endif
+
+bool record_scan_read_isolation(const struct http_query *query, bool *ret_uncommitted)
+{
+    struct str level = http_query_find(query, "isolation");
+
+    *ret_uncommitted = str_equal_text(level, "read_uncommitted");
+    return *ret_uncommitted || level.length == 0 || str_equal_text(level, "read_committed");
+}
+
+void record_scan_begin(struct record_scan *scan, struct partition *partition, int64_t offset,
+                       int64_t end_offset)
+{
+    *scan = (struct record_scan){.partition = partition, .offset = offset, .end_offset = end_offset};
+    buf_init(&scan->bytes, SCAN_BATCH_BYTES_MAX);
+}
+
+void record_scan_end(struct record_scan *scan)
+{
+    buf_free(&scan->bytes);
+    free(scan->aborted);
+    scan->aborted = NULL;
+}
+
+static ssize_t read_past_cache(int fd, uint8_t *to, size_t length, int64_t position)
+{
+    const struct iovec part = {.iov_base = to, .iov_len = length};
+    ssize_t done = preadv2(fd, &part, 1, position, RWF_DONTCACHE);
+
+    return done >= 0 || (errno != EOPNOTSUPP && errno != EINVAL) ? done : pread(fd, to, length, position);
+}
+
+static enum pst_status read_slice(struct record_scan *scan, const struct log_slice *slice)
+{
+    uint8_t *to = buf_reserve(&scan->bytes, slice->length_bytes);
+    size_t done = 0;
+
+    if (to == NULL)
+        return scan->bytes.status;
+    while (done < slice->length_bytes) {
+        ssize_t got = read_past_cache(slice->fd, to + done, slice->length_bytes - done,
+                                      slice->position_bytes + (int64_t)done);
+
+        if (got == 0 || (got < 0 && errno != EINTR))
+            return PST_IO;
+        done += got < 0 ? 0 : (size_t)got;
+    }
+    scan->bytes.length = done;
+    scan->read_bytes += done;
+    return PST_OK;
+}
+
+/* What was not in the page cache before is not there afterwards, though finding the batches has brought it
+ * in.  Pages are dropped whole, and they may be large: so what was read just before is dropped once more.
+ * `was_cold`: the log said so of the beginning of the slice. */
+static void leave_cache(struct scan_trail *trail, const struct log_slice *slice, bool was_cold)
+{
+    int64_t from = slice->position_bytes;
+    int64_t end = from + slice->length_bytes;
+    bool goes_on = trail->next_position > 0 && trail->next_position == from &&
+                   trail->segment_base_offset == slice->segment_base_offset;
+
+    if (slice->hot || (goes_on ? trail->next_cached : !was_cold)) {
+        trail->drop_from = end;
+    } else {
+        if (!goes_on)
+            trail->drop_from = from;
+        if (trail->drop_from < from - LARGE_PAGE_BYTES)
+            trail->drop_from = from - LARGE_PAGE_BYTES;
+        (void)posix_fadvise(slice->fd, trail->drop_from, end - trail->drop_from, POSIX_FADV_DONTNEED);
+    }
+    trail->segment_base_offset = slice->segment_base_offset;
+    trail->next_position = end;
+    trail->next_cached = page_cache_holds(slice->fd, end, READ_BYTES);
+}
+
+static enum pst_status fetch_for_scan(const struct record_scan *scan, enum partition_view view,
+                                      struct partition_read *read, int *warms)
+{
+    for (;;) {
+        enum pst_status status;
+
+        *read = (struct partition_read){
+            .view = view, .fetch = {.offset = scan->offset, .length_max = READ_BYTES, .first_whole = true}};
+        status = partition_read(scan->partition, read);
+        if (status != PST_AGAIN || (*warms)++ == WARMS_MAX)
+            return status;
+        partition_warm(scan->partition, scan->offset, view);
+    }
+}
+
+static enum pst_status read_more(struct record_scan *scan)
+{
+    struct partition_read read;
+    enum pst_status status;
+    int warms = 0;
+
+    buf_reset_to(&scan->bytes, READ_BYTES);
+    scan->at = 0;
+    free(scan->aborted);
+    scan->aborted = NULL;
+    scan->aborted_count = 0;
+    if (scan->offset >= scan->end_offset)
+        return PST_EOF;
+    /* only the stable view names the aborted transactions, so it comes first */
+    status = fetch_for_scan(scan, VIEW_LAST_STABLE, &read, &warms);
+    scan->is_unstable = scan->reads_uncommitted && status == PST_OK && read.fetch.slice.length_bytes == 0;
+    if (scan->is_unstable) {
+        free(read.fetch.aborted);
+        status = fetch_for_scan(scan, VIEW_HIGH_WATERMARK, &read, &warms);
+    }
+    if (status != PST_OK)
+        return status == PST_AGAIN ? PST_IO : status;
+    scan->aborted = read.fetch.aborted;
+    scan->aborted_count = read.fetch.aborted_count;
+    if (read.fetch.slice.length_bytes == 0)
+        return PST_EOF;
+    status = read_slice(scan, &read.fetch.slice);
+    leave_cache(&scan->trail, &read.fetch.slice, warms > 0);
+    segment_unref(read.fetch.slice.segment);
+    return status;
+}
+
+/* Of the aborted transactions of a producer the earliest ends with the next marker. */
+static void end_transaction(struct record_scan *scan, const struct record_batch_info *info)
+{
+    struct log_aborted_txn *ended = NULL;
+
+    for (unsigned i = 0; i < scan->aborted_count; i++) {
+        struct log_aborted_txn *txn = &scan->aborted[i];
+
+        if (txn->producer_id == info->producer_id && txn->first_offset <= info->base_offset &&
+            (ended == NULL || txn->first_offset < ended->first_offset))
+            ended = txn;
+    }
+    if (ended != NULL)
+        ended->producer_id = NO_PRODUCER_ID;
+}
+
+static enum batch_state state_of_batch(const struct record_scan *scan, const struct record_batch_info *info)
+{
+    if ((info->attributes & RECORD_BATCH_TRANSACTIONAL) == 0)
+        return BATCH_COMMITTED;
+    if (scan->is_unstable)
+        return BATCH_PENDING;
+    for (unsigned i = 0; i < scan->aborted_count; i++) {
+        if (scan->aborted[i].producer_id == info->producer_id &&
+            scan->aborted[i].first_offset <= info->base_offset)
+            return BATCH_ABORTED;
+    }
+    return BATCH_COMMITTED;
+}
+
+/* The log sends whole slices unread, so it may not know yet. */
+static enum pst_status report_scan_damage(const struct record_scan *scan)
+{
+    unsigned visit;
+    struct log *log = partition_enter_any(scan->partition, &visit);
+
+    if (log != NULL) {
+        log_suspect(log, scan->offset, true);
+        partition_leave(scan->partition, visit);
+    }
+    return PST_CORRUPT;
+}
+
+enum pst_status record_scan_next(struct record_scan *scan, struct record_batch_info *ret_info,
+                                 const uint8_t **ret_bytes)
+{
+    for (;;) {
+        const uint8_t *bytes;
+        enum pst_status status = PST_OK;
+
+        if (scan->at == scan->bytes.length)
+            status = read_more(scan);
+        if (status != PST_OK)
+            return status;
+        bytes = scan->bytes.at + scan->at;
+        status = record_batch_read_header(bytes, scan->bytes.length - scan->at, ret_info);
+        if (status != PST_OK || ret_info->size_bytes > scan->bytes.length - scan->at)
+            return report_scan_damage(scan);
+        scan->at += ret_info->size_bytes;
+        if (ret_info->last_offset < scan->offset)
+            continue;
+        if (ret_info->base_offset >= scan->end_offset)
+            return PST_EOF;
+        scan->offset = ret_info->last_offset + 1;
+        if ((ret_info->attributes & RECORD_BATCH_CONTROL) != 0) {
+            end_transaction(scan, ret_info);
+            continue;
+        }
+        scan->state = state_of_batch(scan, ret_info);
+        if (scan->state == BATCH_COMMITTED || scan->reads_uncommitted) {
+            *ret_bytes = bytes;
+            return PST_OK;
+        }
+    }
+}

@@ -1,0 +1,423 @@
+#include "broker/admin/search/search.h"
+
+#include "broker/admin/search/bookmarks.h"
+#include "broker/admin/search/record_json.h"
+#include "broker/admin/search/search_turns.h"
+#include "broker/http/admin.h"
+#include "broker/http/api_read.h"
+#include "broker/metadata/metadata.h"
+#include "broker/options/options.h"
+#include "broker/partition/registry.h"
+#include "broker/request/api_env.h"
+#include "common/text/json_out.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#define TELL_US            1000000
+#define PAUSE_US           200000 /* between two looks for new records */
+#define INFLATED_MAX       (256u << 20)
+#define RESUME_BYTES_MAX   2048u /* escaped, it has to fit into the head of a request */
+#define LOGIN_CHECK_US     1000000
+/* A search for the newest records keeps up to `limit` of them in memory; only a few may keep much. */
+#define LARGE_BYTES        (8u << 20)
+#define LARGE_SEARCHES_MAX 2u
+
+static _Atomic uint64_t all_read_bytes;
+static _Atomic unsigned large_searches;
+
+uint64_t search_read_bytes(void)
+{
+    return all_read_bytes;
+}
+
+static int64_t search_time_us(const struct search *search)
+{
+    return clock_monotonic_us(search->call->admin->api->clock);
+}
+
+int64_t search_age_us(const struct search *search)
+{
+    return search_time_us(search) - search->began_us;
+}
+
+bool search_wants_partition(const struct search *search, int32_t partition)
+{
+    char text[16];
+
+    snprintf(text, sizeof text, "%d", (int)partition);
+    return search->wanted.length == 0 || str_list_has(search->wanted, str_of(text));
+}
+
+/* ---- what has been found ---- */
+
+void search_put_record(const struct search *search, const struct search_source *source,
+                       const struct record_batch_info *batch, const struct record *record, struct buf *to)
+{
+    const struct record_view view = {.partition = source->partition,
+                                     .batch = batch,
+                                     .record = record,
+                                     .state = source->state,
+                                     .bytes_max = search->bytes_max,
+                                     .hidden = !search->call->admin->api->options->http_records};
+
+    json_open(to, NULL, '{');
+    json_open(to, "record", '{');
+    record_json_put(&view, to);
+    buf_append_text(to, "}}\n");
+}
+
+static bool send_found(struct search *search, struct search_source *source,
+                       const struct record_batch_info *batch, const struct record *record)
+{
+    search_put_record(search, source, batch, record, &search->call->answer);
+    return ++search->found < search->limit;
+}
+
+/* ---- how far it is ---- */
+
+static double share_done(const struct search *search)
+{
+    double left = 0;
+    double total = 0;
+
+    for (int32_t i = 0; i < search->source_count; i++) {
+        left += (double)(search->sources[i].high - search->sources[i].low);
+        total += (double)search->sources[i].total;
+    }
+    return total <= 0 ? 1 : 1 - left / total;
+}
+
+static void put_progress(const struct search *search)
+{
+    struct buf *to = &search->call->answer;
+
+    json_open(to, NULL, '{');
+    json_open(to, "progress", '{');
+    json_put_number(to, "read_bytes", (int64_t)search->read_bytes);
+    json_put_real(to, "share", share_done(search));
+    json_put_number(to, "found", search->found);
+    buf_append_text(to, "}}\n");
+}
+
+/* For the parameter `from` of a search that goes on where this one has ended; null: there is nothing left, or
+ * no memory. */
+static struct str resume_text(const struct search *search, struct buf *text)
+{
+    const char *separator = search->newest ? "newest:" : "at:";
+    char id_text[UUID_TEXT_LENGTH + 1];
+    struct uuid id;
+
+    if (search->denied || search->deleted)
+        return str_null();
+    for (int32_t i = 0; i < search->source_count; i++) {
+        const struct search_source *source = &search->sources[i];
+
+        if (source->high <= source->low && !search->follow)
+            continue;
+        buf_printf(text, "%s%" PRId32 "=%" PRId64, separator, source->partition,
+                   search->newest ? source->high : source->low);
+        separator = ",";
+    }
+    if (search->follow && text->length > 0) /* partitions from this one on are new */
+        buf_printf(text, ",%" PRId32 "-", search->partition_count);
+    if (text->length == 0 || text->status != PST_OK)
+        return str_null();
+    if (text->length <= RESUME_BYTES_MAX)
+        return buf_view(text);
+    if (!bookmarks_add(search->call->admin->bookmarks, search->topic, buf_view(text), &id))
+        return str_null();
+    uuid_format(&id, id_text);
+    text->length = 0;
+    buf_printf(text, "kept:%s", id_text);
+    return buf_view(text);
+}
+
+static void put_end(const struct search *search)
+{
+    struct buf *to = &search->call->answer;
+    struct buf resume;
+
+    buf_init(&resume, BOOKMARK_BYTES_MAX);
+    json_open(to, NULL, '{');
+    json_open(to, "end", '{');
+    json_put_text(to, "reason", str_of(search->reason));
+    json_put_text(to, "resume", resume_text(search, &resume));
+    json_put_number(to, "read_bytes", (int64_t)search->read_bytes);
+    json_put_number(to, "found", search->found);
+    json_put_number(to, "partitions_left_out", search->left_out);
+    json_put_number(to, "records_not_searched", search->filter.undecided);
+    json_put_number(to, "held_back_by_transactions", search->held_back);
+    buf_append_text(to, "}}\n");
+    buf_free(&resume);
+}
+
+/* Called after records were read and before they are sent, so that a user gets no record that was written
+ * after the permission was withdrawn. */
+static void check_access(struct search *search)
+{
+    struct http_call *call = search->call;
+    int64_t now_us = search_time_us(search);
+
+    if (!search->denied && !api_may(call, ACL_READ, ACL_TOPIC, search->topic)) {
+        api_audit_refusal(call, ACL_READ, ACL_TOPIC, search->topic);
+        search->denied = true;
+    }
+    if (!search->denied && now_us - search->login_checked_us >= LOGIN_CHECK_US) {
+        search->login_checked_us = now_us;
+        search->denied = !http_login_is_still_valid(call);
+    }
+    if (search->denied) {
+        search->reason = "denied";
+        call->answer.length = 0;
+    }
+}
+
+/* Partitions that were added to a followed topic are read from their beginning. */
+static void add_new_partitions(struct search *search, int32_t count)
+{
+    struct search_source *sources = arena_array(search->call->arena, (size_t)count, sizeof *sources);
+
+    if (sources == NULL) {
+        search->reason = "out of memory";
+        return;
+    }
+    memcpy(sources, search->sources, (size_t)search->source_count * sizeof *sources);
+    search->sources = sources;
+    for (; search->partition_count < count; search->partition_count++) {
+        if (search_wants_partition(search, search->partition_count))
+            sources[search->source_count++] =
+                (struct search_source){.partition = search->partition_count, .returned = -1};
+    }
+}
+
+/* The topic's number of partitions; 0: the topic was deleted, which ends the search.  A new topic of the same
+ * name is another topic. */
+static int32_t recheck_topic(struct search *search)
+{
+    const struct metadata_image *image = metadata_acquire(search->call->admin->api->metadata);
+    const struct metadata_topic *topic = metadata_topic_find(image, search->topic);
+    int32_t count = topic != NULL && uuid_equal(&topic->id, &search->topic_id) ? topic->partition_count : 0;
+
+    metadata_release(image);
+    if (count == 0 && !search->denied) {
+        search->deleted = true;
+        search->reason = "deleted";
+    }
+    return count;
+}
+
+bool search_goes_on(struct search *search)
+{
+    int64_t now = search_time_us(search);
+
+    check_access(search);
+    if (search->reason == NULL && search->found >= search->limit)
+        search->reason = search->limit >= SEARCH_FOUND_MAX ? "hits" : "limit";
+    else if (search->reason == NULL && search->read_bytes >= SEARCH_BYTES_MAX)
+        search->reason = "bytes";
+    else if (search->reason == NULL && now - search->began_us >= SEARCH_SECONDS * INT64_C(1000000))
+        search->reason = "time";
+    if (search->reason != NULL)
+        return false;
+    if (now - search->told_us >= TELL_US) {
+        put_progress(search);
+        search->told_us = now;
+    }
+    if (!http_stream_send(search->call))
+        search->reason = "stopped";
+    return search->reason == NULL;
+}
+
+/* ---- reading ---- */
+
+static bool is_wanted(struct search *search, const struct record *record, int64_t from, int64_t end)
+{
+    return record->offset >= from && record->offset < end && record->timestamp_ms <= search->until_ms &&
+           record_filter_fits(&search->filter, record);
+}
+
+static void note_unread(struct search *search, struct search_source *source)
+{
+    search->left_out += !source->failed;
+    source->failed = true;
+}
+
+/* False: fn wants no more; *offset is after the last record it has seen. */
+static bool read_batch(struct search *search, struct search_source *source, int64_t *offset, int64_t end,
+                       const struct record_batch_info *info, const uint8_t *bytes, search_fn fn)
+{
+    struct record_walker *walker;
+    struct record record;
+    enum pst_status status = record_walker_open(bytes, info->size_bytes, INFLATED_MAX, &walker);
+    bool goes_on = true;
+
+    if (status != PST_OK) {
+        note_unread(search, source);
+        return true;
+    }
+    while (goes_on && (status = record_walker_next(walker, &record)) == PST_OK) {
+        if (!is_wanted(search, &record, *offset, end))
+            continue;
+        goes_on = fn(search, source, info, &record);
+        if (!goes_on)
+            *offset = record.offset + 1;
+    }
+    record_walker_close(walker);
+    if (status != PST_OK && status != PST_EOF)
+        note_unread(search, source);
+    return goes_on;
+}
+
+/* Retention may delete what is being read: it goes on with what is left. */
+static void skip_deleted(struct partition *partition, int64_t *offset)
+{
+    unsigned visit;
+    struct log *log = partition_enter_any(partition, &visit);
+
+    if (log == NULL)
+        return;
+    if (log_offsets(log).start > *offset)
+        *offset = log_offsets(log).start;
+    partition_leave(partition, visit);
+}
+
+/* False: the search has ended while it waited. */
+static bool wait_for_quota(struct search *search)
+{
+    while (search->throttled && search_goes_on(search)) {
+        int64_t wait_us = http_quota_read(search->call, 0) * 1000;
+
+        search->throttled = wait_us > 0;
+        usleep((useconds_t)(wait_us > PAUSE_US ? PAUSE_US : wait_us));
+    }
+    return search->reason == NULL;
+}
+
+/* The quota counts the batches that were searched, as it would for a consumer that does the same. */
+static bool read_piece(struct search *search, struct search_source *source, int64_t *offset, int64_t end,
+                       search_fn fn)
+{
+    int64_t burst_bytes = http_quota_read_burst(search->call);
+    int64_t searched_bytes = 0;
+    struct record_batch_info info;
+    struct partition *partition;
+    struct record_scan scan;
+    const uint8_t *bytes;
+    enum pst_status status;
+    bool goes_on = true;
+
+    /* looked up for each piece: whoever deletes the topic waits for our reference */
+    if (registry_find(search->call->admin->api->registry, search->topic, source->partition, &partition) !=
+        PST_OK)
+        return false;
+    skip_deleted(partition, offset);
+    record_scan_begin(&scan, partition, *offset, end);
+    scan.trail = source->trail;
+    scan.reads_uncommitted = search->reads_uncommitted;
+    do {
+        status = record_scan_next(&scan, &info, &bytes);
+        source->state = scan.state;
+        if (status == PST_OK) {
+            goes_on = read_batch(search, source, offset, end, &info, bytes, fn);
+            searched_bytes += info.size_bytes;
+        }
+        if (goes_on)
+            *offset = scan.offset;
+    } while (status == PST_OK && goes_on && scan.at < scan.bytes.length && searched_bytes <= burst_bytes);
+    search->read_bytes += scan.read_bytes;
+    all_read_bytes += scan.read_bytes;
+    search->throttled = searched_bytes > 0 && http_quota_read(search->call, searched_bytes) > 0;
+    source->trail = scan.trail;
+    record_scan_end(&scan);
+    partition_unref(partition);
+    if (status == PST_OK || status == PST_OUT_OF_RANGE)
+        return true;
+    if (status != PST_EOF)
+        note_unread(search, source);
+    return false;
+}
+
+bool search_piece(struct search *search, struct search_source *source, int64_t *offset, int64_t end,
+                  search_fn fn)
+{
+    uint64_t before_bytes = search->read_bytes;
+    int64_t began_us;
+    bool has_more;
+
+    if (*offset >= end)
+        return false;
+    if (!wait_for_quota(search))
+        return true;
+    began_us = search_turn_begin();
+    has_more = recheck_topic(search) == 0 || read_piece(search, source, offset, end, fn);
+    search_turn_end(began_us, search->read_bytes - before_bytes);
+    return has_more;
+}
+
+/* ---- from the beginning on ---- */
+
+static void search_forward(struct search *search)
+{
+    bool left = true;
+
+    while (left || search->follow) {
+        int32_t partition_count = search->follow ? recheck_topic(search) : 0;
+
+        if (partition_count > search->partition_count)
+            add_new_partitions(search, partition_count);
+        left = false;
+        for (int32_t i = 0; i < search->source_count; i++) {
+            struct search_source *source = &search->sources[i];
+            int64_t end = search->follow ? INT64_MAX : source->high;
+            int64_t before = source->low;
+
+            if (search_piece(search, source, &source->low, end, send_found) && source->low > before)
+                left = true;
+            else if (!search->follow && search->reason == NULL)
+                source->low = source->high;
+            if (!search_goes_on(search))
+                return;
+        }
+        if (search->follow && !left)
+            usleep(PAUSE_US);
+    }
+    search->reason = "end";
+}
+
+static void stream_records(struct search *search)
+{
+    search->began_us = search_time_us(search);
+    search->told_us = search->began_us;
+    search->login_checked_us = search->began_us;
+    http_stream_begin(search->call, "application/x-ndjson");
+    if (search->newest && search->follow)
+        search_tail(search);
+    if (search->newest)
+        search_newest(search);
+    else if (search->reason == NULL)
+        search_forward(search);
+    check_access(search);
+    put_end(search);
+}
+
+void search_run(struct search *search)
+{
+    bool is_large = search->newest && search->limit * search->bytes_max > LARGE_BYTES;
+    bool has_room = !is_large || ++large_searches <= LARGE_SEARCHES_MAX;
+
+    if (has_room)
+        stream_records(search);
+    if (is_large)
+        large_searches--;
+    record_filter_free(&search->filter);
+    if (has_room) {
+        http_stream_end(search->call);
+        return;
+    }
+    http_header(search->call, "Retry-After", "5");
+    http_problem(search->call, 429, NULL, NULL,
+                 "%u large searches are running; try again later, or lower limit or max_bytes",
+                 LARGE_SEARCHES_MAX);
+}

@@ -1,0 +1,190 @@
+/* The newest records first: each round reads an older piece of every partition, and sends what it has found
+ * in order of time.
+ *
+ * A search goes on below an offset, so within a partition offsets decide: a record counts as no older than
+ * those before it, whatever time its producer gave it. */
+#include "broker/admin/search/search.h"
+
+#include <stdlib.h>
+
+#define SPAN_FILTERED 1000 /* offsets of each partition, where most records are not looked for */
+#define SPAN_GROWTH   4
+#define SPAN_MAX      (INT64_C(1) << 40)
+#define TAIL_US       500000 /* after which a follower looks no further back */
+#define LINE_BYTES    (64u << 20)
+
+struct found_record {
+    int64_t time_ms;
+    int64_t offset;
+    struct search_source *source;
+    struct buf line;
+};
+
+/* The newest that were found, at most as many as are still wanted, in order of time. */
+struct round {
+    uint32_t count;
+    uint32_t limit;
+    int64_t latest_ms; /* in the piece that is being read */
+    struct found_record at[];
+};
+
+static bool is_newer(const struct found_record *a, const struct found_record *b)
+{
+    return a->time_ms != b->time_ms ? a->time_ms > b->time_ms : a->offset > b->offset;
+}
+
+static bool keep_newest(struct search *search, struct search_source *source,
+                        const struct record_batch_info *batch, const struct record *record)
+{
+    struct round *round = search->round;
+    struct found_record one = {.offset = record->offset, .source = source};
+    uint32_t at = round->count;
+
+    if (record->timestamp_ms > round->latest_ms)
+        round->latest_ms = record->timestamp_ms;
+    one.time_ms = round->latest_ms;
+    if (round->count == round->limit && !is_newer(&one, &round->at[round->count - 1]))
+        return true;
+    buf_init(&one.line, LINE_BYTES);
+    search_put_record(search, source, batch, record, &one.line);
+    if (round->count == round->limit)
+        buf_free(&round->at[--at].line);
+    else
+        round->count++;
+    for (; at > 0 && is_newer(&one, &round->at[at - 1]); at--)
+        round->at[at] = round->at[at - 1];
+    round->at[at] = one;
+    return true;
+}
+
+/* Also when the search is over.  A partition that was not read to the end of its piece is read again by
+ * whoever goes on. */
+static void send_round(struct search *search)
+{
+    struct round *round = search->round;
+    uint32_t sent = 0;
+
+    for (uint32_t i = 0; i < round->count; i++) {
+        struct found_record *one = &round->at[i];
+        bool is_whole = one->source->from < one->source->high;
+
+        if (is_whole)
+            buf_append_str(&search->call->answer, buf_view(&one->line));
+        sent += is_whole;
+        buf_free(&one->line);
+        if (is_whole && (one->source->returned < 0 || one->offset < one->source->returned))
+            one->source->returned = one->offset;
+    }
+    search->found += sent;
+    round->limit -= sent;
+}
+
+/* What was found and not sent is found again by whoever goes on. */
+static void move_ends(struct search *search, bool was_full)
+{
+    for (int32_t i = 0; i < search->source_count; i++) {
+        struct search_source *source = &search->sources[i];
+
+        if (!was_full)
+            source->high = source->from;
+        else if (source->returned >= 0)
+            source->high = source->returned;
+        source->returned = -1;
+    }
+}
+
+static bool read_round(struct search *search, int64_t span)
+{
+    for (int32_t i = 0; i < search->source_count; i++)
+        search->sources[i].from = search->sources[i].high; /* if the search ends before it is read */
+    for (int32_t i = 0; i < search->source_count; i++) {
+        struct search_source *source = &search->sources[i];
+        int64_t offset = source->high - source->low > span ? source->high - span : source->low;
+
+        search->round->latest_ms = INT64_MIN;
+        while (offset < source->high && search_piece(search, source, &offset, source->high, keep_newest)) {
+            if (!search_goes_on(search))
+                return false;
+        }
+        source->from = source->high - source->low > span ? source->high - span : source->low;
+    }
+    return true;
+}
+
+/* More than `span` offsets of some partition. */
+static bool is_more_left(const struct search *search, int64_t span)
+{
+    for (int32_t i = 0; i < search->source_count; i++) {
+        if (search->sources[i].high - search->sources[i].low > span)
+            return true;
+    }
+    return false;
+}
+
+static int64_t first_span(const struct search *search)
+{
+    return record_filter_is_empty(&search->filter) ? (int64_t)search->limit : SPAN_FILTERED;
+}
+
+static int64_t wider_span(int64_t span)
+{
+    return span < SPAN_MAX ? span * SPAN_GROWTH : span;
+}
+
+/* NULL: the search is over. */
+static struct round *new_round(struct search *search)
+{
+    search->round = calloc(1, sizeof *search->round + search->limit * sizeof search->round->at[0]);
+    if (search->round == NULL)
+        search->reason = "out of memory";
+    else
+        search->round->limit = search->limit;
+    return search->round;
+}
+
+void search_newest(struct search *search)
+{
+    struct round *round = new_round(search);
+    int64_t span = first_span(search);
+    bool goes_on = round != NULL;
+
+    while (goes_on && is_more_left(search, 0)) {
+        bool was_full;
+
+        round->count = 0;
+        goes_on = read_round(search, span);
+        was_full = round->count == round->limit;
+        send_round(search);
+        move_ends(search, was_full);
+        goes_on = goes_on && search_goes_on(search);
+        span = wider_span(span);
+    }
+    if (search->reason == NULL)
+        search->reason = "end";
+    free(round);
+}
+
+void search_tail(struct search *search)
+{
+    struct round *round = new_round(search);
+    bool looks_on = round != NULL;
+
+    for (int64_t span = first_span(search); looks_on; span = wider_span(span)) {
+        looks_on = read_round(search, span) && round->count < round->limit && is_more_left(search, span) &&
+                   search_age_us(search) < TAIL_US;
+        while (round->count > 0) {
+            struct buf *line = &round->at[--round->count].line;
+
+            if (!looks_on) { /* else the next round finds it again */
+                buf_append_str(&search->call->answer, buf_view(line));
+                search->found++;
+                search->limit++;
+            }
+            buf_free(line);
+        }
+    }
+    free(round);
+    search->newest = false;
+    for (int32_t i = 0; i < search->source_count; i++)
+        search->sources[i].low = search->sources[i].high;
+}

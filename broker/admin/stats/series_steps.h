@@ -1,0 +1,10 @@
+/* How often the series take a value, and how many they keep: an hour. */
+#ifndef PENSTOCK_BROKER_ADMIN_STATS_SERIES_STEPS_H
+#define PENSTOCK_BROKER_ADMIN_STATS_SERIES_STEPS_H
+
+enum {
+    SERIES_STEP_S = 10, /* seconds */
+    SERIES_STEPS = 360,
+};
+
+#endif

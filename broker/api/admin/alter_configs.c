@@ -1,0 +1,345 @@
+/* AlterConfigs, IncrementalAlterConfigs.  Thread: control. */
+#include "broker/api/admin/broker_loggers.h"
+#include "broker/api/admin/config_resource.h"
+#include "broker/reconfig/broker_config_rules.h"
+#include "broker/request/api_metadata.h"
+#include "broker/request/change_log.h"
+#include "broker/request/forward.h"
+#include "broker/request/handlers.h"
+#include "common/repeated.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+#include "msg/alter_configs.h"
+#include "msg/incremental_alter_configs.h"
+
+#define REASON_BYTES_MAX 4096
+
+/* What is wrong with the name: it must be this broker's or, for settings, that of all brokers.  NULL:
+ * nothing. */
+static const char *broker_name_fault(const struct call *call,
+                                     const struct metadata_altered_resource *resource)
+{
+    bool logger = resource->type == METADATA_RESOURCE_BROKER_LOGGER;
+    int64_t id;
+
+    if (config_resource_is_here(call, resource->name) || (resource->name.length == 0 && !logger))
+        return NULL;
+    if (!str_parse_i64(resource->name, &id))
+        return arena_printf(call->arena, "Node id must be an integer, but it is: %.*s",
+                            STR_FORMAT(resource->name));
+    return arena_printf(call->arena,
+                        logger ? "Unexpected node id. Expected %d, but received %.*s"
+                               : "Unexpected broker id, expected %d, but received %.*s",
+                        call->env->node_id, STR_FORMAT(resource->name));
+}
+
+/* As Kafka does, a broker's settings are looked at before anybody asks who wants to change them. */
+static int16_t check_broker_values(const struct call *call, const struct metadata_altered_resource *resource,
+                                   const char **ret_text)
+{
+    int16_t error = metadata_changes_fault(resource, call->arena, ret_text);
+    struct metadata_config *configs;
+    struct buf reason;
+    unsigned count = 0;
+
+    configs = arena_array(call->arena, (size_t)resource->change_count, sizeof *configs);
+    if (error != KAFKA_NONE || configs == NULL)
+        return error;
+    for (int32_t i = 0; i < resource->change_count; i++) {
+        if (resource->changes[i].op == METADATA_CONFIG_SET ||
+            resource->changes[i].op == METADATA_CONFIG_APPEND)
+            configs[count++] =
+                (struct metadata_config){resource->changes[i].name, resource->changes[i].value};
+    }
+    buf_init(&reason, REASON_BYTES_MAX);
+    error =
+        broker_config_check_values(call->env->options, resource->name.length == 0, configs, count, &reason);
+    if (error != KAFKA_NONE)
+        *ret_text = arena_str_dup(call->arena, buf_view(&reason));
+    buf_free(&reason);
+    return error;
+}
+
+/* Checks that do not need the metadata, for both requests.  False: out of memory. */
+static bool check_resources(struct call *call, struct metadata_altered_resource *resources, size_t count)
+{
+    struct str *keys = arena_array(call->arena, count, sizeof *keys);
+    struct repeated *repeated;
+
+    for (size_t i = 0; i < count && keys != NULL; i++)
+        keys[i] = str_of(
+            arena_printf(call->arena, "%d %.*s", (int)resources[i].type, STR_FORMAT(resources[i].name)));
+    repeated = keys == NULL ? NULL : repeated_find(call->arena, keys, (uint32_t)count);
+    if (repeated == NULL)
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        struct metadata_altered_resource *resource = &resources[i];
+        const char *fault = NULL;
+
+        if (repeated[repeated[i].first].count > 1)
+            fault = "Each resource must appear at most once.";
+        else if (resource->type == METADATA_RESOURCE_BROKER ||
+                 resource->type == METADATA_RESOURCE_BROKER_LOGGER)
+            fault = broker_name_fault(call, resource);
+        else if (resource->type != METADATA_RESOURCE_TOPIC && resource->type != METADATA_RESOURCE_GROUP &&
+                 resource->type != METADATA_RESOURCE_CLIENT_METRICS)
+            fault = arena_printf(call->arena, "Unknown resource type %d", (int)resource->type);
+        resource->error = fault != NULL ? KAFKA_INVALID_REQUEST : KAFKA_NONE;
+        if (fault == NULL && resource->type == METADATA_RESOURCE_BROKER)
+            resource->error = check_broker_values(call, resource, &fault);
+        else if (fault == NULL && call->env->peers != NULL) /* controllers would take such changes */
+            resource->error = metadata_changes_fault(resource, call->arena, &fault);
+        if (resource->error == KAFKA_NONE &&
+            (call->env->peers == NULL || resource->type == METADATA_RESOURCE_BROKER_LOGGER))
+            resource->error = config_resource_authorize(call, (int)resource->type, resource->name, &fault);
+        resource->error_text = fault;
+    }
+    return true;
+}
+
+/* ---- the two requests: only this part knows their structs ---- */
+
+static bool is_incremental(const struct call *call)
+{
+    return call->row->key == API_INCREMENTAL_ALTER_CONFIGS;
+}
+
+/* A request in progress, until the metadata or the controller has responded. */
+struct alteration {
+    struct metadata_intent intent;
+    struct call *call;
+    struct metadata_altered_resource *resources;
+    size_t count;
+    bool validate_only;
+    void *results; /* of the response: allocated before anything is changed */
+    struct forwarding forwarding;
+};
+
+typedef struct incremental_alter_configs_response_alter_configs_resource_response incremental_result;
+
+/* Fills resources[index] from the request.  False: out of memory. */
+static bool read_altered_resource(struct alteration *alteration, size_t index)
+{
+    struct call *call = alteration->call;
+    const struct incremental_alter_configs_request *incremental = is_incremental(call) ? call->request : NULL;
+    const struct alter_configs_request *whole = call->request;
+    struct metadata_altered_resource *resource = &alteration->resources[index];
+    struct metadata_config_change *changes;
+
+    if (incremental != NULL)
+        *resource = (struct metadata_altered_resource){
+            .type = (enum metadata_resource)incremental->resources[index].resource_type,
+            .name = incremental->resources[index].resource_name,
+            .change_count = incremental->resources[index].configs_count};
+    else
+        *resource = (struct metadata_altered_resource){
+            .type = (enum metadata_resource)whole->resources[index].resource_type,
+            .name = whole->resources[index].resource_name,
+            .change_count = whole->resources[index].configs_count,
+            .replace = true};
+    resource->changes = changes = arena_array(call->arena, (size_t)resource->change_count, sizeof *changes);
+    for (int32_t k = 0; k < resource->change_count && changes != NULL; k++) {
+        if (incremental != NULL) {
+            const struct incremental_alter_configs_request_alterable_config *config =
+                &incremental->resources[index].configs[k];
+
+            changes[k] =
+                (struct metadata_config_change){config->name, config->value, config->config_operation};
+        } else {
+            changes[k] = (struct metadata_config_change){whole->resources[index].configs[k].name,
+                                                         whole->resources[index].configs[k].value,
+                                                         METADATA_CONFIG_SET};
+        }
+    }
+    return changes != NULL;
+}
+
+/* NULL: out of memory. */
+static struct alteration *read_alteration(struct call *call)
+{
+    struct alteration *alteration = arena_alloc_zero(call->arena, sizeof *alteration);
+    size_t result_bytes;
+
+    if (alteration == NULL)
+        return NULL;
+    if (is_incremental(call)) {
+        const struct incremental_alter_configs_request *request = call->request;
+
+        alteration->count = (size_t)request->resources_count;
+        alteration->validate_only = request->validate_only;
+        result_bytes = sizeof(incremental_result);
+    } else {
+        const struct alter_configs_request *request = call->request;
+
+        alteration->count = (size_t)request->resources_count;
+        alteration->validate_only = request->validate_only;
+        result_bytes = sizeof(struct alter_configs_response_resource_response);
+    }
+    alteration->call = call;
+    alteration->resources = arena_array(call->arena, alteration->count, sizeof *alteration->resources);
+    alteration->results = arena_array(call->arena, alteration->count, result_bytes);
+    if (alteration->resources == NULL || alteration->results == NULL)
+        return NULL;
+    for (size_t i = 0; i < alteration->count; i++) {
+        if (!read_altered_resource(alteration, i))
+            return NULL;
+    }
+    return alteration;
+}
+
+static void respond_to_alteration(struct metadata_intent *intent)
+{
+    const struct alteration *alteration = CONTAINER_OF(intent, struct alteration, intent);
+    struct call *call = alteration->call;
+
+    CALL_RESPONSE(incremental_alter_configs_response, incremental);
+    CALL_RESPONSE(alter_configs_response, whole);
+    incremental.responses = alteration->results;
+    whole.responses = alteration->results;
+    incremental.responses_count = whole.responses_count = (int32_t)alteration->count;
+    for (size_t i = 0; i < alteration->count; i++) {
+        const struct metadata_altered_resource *resource = &alteration->resources[i];
+        struct str message = resource->error == KAFKA_NONE ? str_null() : str_of(resource->error_text);
+
+        if (resource->error == KAFKA_NONE && !alteration->validate_only)
+            change_log_configs(call, resource);
+        if (is_incremental(call))
+            incremental.responses[i] =
+                (incremental_result){resource->error, message, (int8_t)resource->type, resource->name};
+        else
+            whole.responses[i] = (struct alter_configs_response_resource_response){
+                resource->error, message, (int8_t)resource->type, resource->name};
+    }
+    call_respond(call, is_incremental(call) ? (const void *)&incremental : (const void *)&whole);
+}
+
+static bool is_resource_settled(const struct metadata_altered_resource *resource)
+{
+    return resource->done || resource->error != KAFKA_NONE;
+}
+
+/* Takes the settled resources out of call->request, which then goes to the controller.  Returns how many
+ * remain. */
+static int32_t drop_settled(const struct alteration *alteration)
+{
+    struct incremental_alter_configs_request *incremental = alteration->call->request;
+    struct alter_configs_request *whole = alteration->call->request;
+    int32_t left = 0;
+
+    for (size_t i = 0; i < alteration->count; i++) {
+        if (is_resource_settled(&alteration->resources[i]))
+            continue;
+        if (is_incremental(alteration->call))
+            incremental->resources[left++] = incremental->resources[i];
+        else
+            whole->resources[left++] = whole->resources[i];
+    }
+    if (is_incremental(alteration->call))
+        incremental->resources_count = left;
+    else
+        whole->resources_count = left;
+    return left;
+}
+
+static void settle_resource(struct alteration *alteration, int8_t type, struct str name, int16_t error,
+                            struct str message)
+{
+    for (size_t i = 0; i < alteration->count; i++) {
+        struct metadata_altered_resource *resource = &alteration->resources[i];
+
+        if (is_resource_settled(resource) || (int8_t)resource->type != type ||
+            !str_equal(resource->name, name))
+            continue;
+        resource->error = error;
+        resource->error_text = arena_str_dup(alteration->call->arena, message);
+        resource->done = true;
+    }
+}
+
+static void read_controller_response(struct alteration *alteration, const void *response)
+{
+    const struct incremental_alter_configs_response *incremental = response;
+    const struct alter_configs_response *whole = response;
+
+    if (is_incremental(alteration->call)) {
+        for (int32_t i = 0; i < incremental->responses_count; i++)
+            settle_resource(alteration, incremental->responses[i].resource_type,
+                            incremental->responses[i].resource_name, incremental->responses[i].error_code,
+                            incremental->responses[i].error_message);
+    } else {
+        for (int32_t i = 0; i < whole->responses_count; i++)
+            settle_resource(alteration, whole->responses[i].resource_type, whole->responses[i].resource_name,
+                            whole->responses[i].error_code, whole->responses[i].error_message);
+    }
+}
+
+/* Loggers are not part of the metadata: they are altered here, and the intent skips them. */
+static void alter_loggers(struct alteration *alteration)
+{
+    struct call *call = alteration->call;
+    const struct incremental_alter_configs_request *request = call->request;
+
+    for (size_t i = 0; i < alteration->count && is_incremental(call); i++) {
+        struct metadata_altered_resource *resource = &alteration->resources[i];
+
+        if (resource->type != METADATA_RESOURCE_BROKER_LOGGER || resource->error != KAFKA_NONE)
+            continue;
+        resource->error = metadata_changes_fault(resource, call->arena, &resource->error_text);
+        if (resource->error == KAFKA_NONE)
+            resource->error = broker_loggers_alter(call, &request->resources[i], request->validate_only,
+                                                   &resource->error_text);
+        if (resource->error == KAFKA_NONE)
+            resource->done = true;
+    }
+}
+
+/* ---- serving either of them ---- */
+
+/* A resource that the controller has not mentioned has failed. */
+static void alteration_forwarded(struct forwarding *forwarding, int16_t error, const void *response)
+{
+    struct alteration *alteration = CONTAINER_OF(forwarding, struct alteration, forwarding);
+
+    if (error == KAFKA_UNSUPPORTED_VERSION) {
+        forward_close(alteration->call);
+        return;
+    }
+    if (error == KAFKA_NONE)
+        read_controller_response(alteration, response);
+    for (size_t i = 0; i < alteration->count; i++) {
+        struct metadata_altered_resource *resource = &alteration->resources[i];
+
+        if (is_resource_settled(resource))
+            continue;
+        resource->error = error == KAFKA_NONE ? KAFKA_UNKNOWN_SERVER_ERROR : error;
+        resource->error_text = kafka_error_text(resource->error);
+    }
+    respond_to_alteration(&alteration->intent);
+}
+
+void api_handle_alter_configs(struct call *call)
+{
+    struct alteration *alteration = read_alteration(call);
+
+    if (alteration == NULL || !check_resources(call, alteration->resources, alteration->count)) {
+        call_fail(call, "out of memory");
+        return;
+    }
+    alter_loggers(alteration);
+    if (call->env->peers == NULL) {
+        alteration->intent.done = respond_to_alteration;
+        metadata_alter_configs(call->env->metadata, alteration->resources, (unsigned)alteration->count,
+                               alteration->validate_only, call->arena, &alteration->intent);
+    } else if (drop_settled(alteration) == 0) {
+        respond_to_alteration(&alteration->intent);
+    } else {
+        alteration->forwarding = (struct forwarding){.call = call,
+                                                     .api_key = call->row->key,
+                                                     .version = call->version,
+                                                     .body = call->request,
+                                                     .timeout_ms = FORWARD_TIMEOUT_MS,
+                                                     .answered = alteration_forwarded};
+        forward_request(&alteration->forwarding);
+    }
+}

@@ -1,0 +1,351 @@
+#include "broker/api/admin/config_entries.h"
+
+#include <stdio.h>
+
+#define VALUE_BYTES_MAX 65536
+/* A topic's own value, and one from each of four sources for up to three keys: about half of them can occur
+ * together. */
+#define SYNONYMS_MAX    12
+
+void config_sources_init(struct config_sources *sources, struct call *call,
+                         const struct metadata_image *image)
+{
+    char name[16];
+
+    snprintf(name, sizeof name, "%d", call->env->node_id);
+    *sources = (struct config_sources){
+        .call = call,
+        .all_brokers = metadata_configs_find(image, METADATA_RESOURCE_BROKER, STR_LITERAL("")),
+        .this_broker = metadata_configs_find(image, METADATA_RESOURCE_BROKER, str_of(name)),
+        .room = arena_array(call->arena, SYNONYMS_MAX, sizeof *sources->room),
+    };
+}
+
+/* A copy of the text in the arena; null: out of memory. */
+static struct str keep_value(struct arena *arena, struct buf *text)
+{
+    const char *copy = arena_str_dup(arena, buf_view(text));
+    struct str view = copy == NULL ? str_null() : str_of_bytes(copy, text->length);
+
+    buf_free(text);
+    return view;
+}
+
+static struct str value_in(const struct config_sources *sources, const struct broker_options *options,
+                           const struct option_row *row)
+{
+    struct buf text;
+
+    buf_init(&text, VALUE_BYTES_MAX);
+    options_format(options, row, &text);
+    return keep_value(sources->call->arena, &text);
+}
+
+static struct str default_of(const struct config_sources *sources, const struct option_row *row)
+{
+    struct buf text;
+
+    buf_init(&text, VALUE_BYTES_MAX);
+    options_format_default(row, &text);
+    return keep_value(sources->call->arena, &text);
+}
+
+/* The most specific place that gives the option a value. */
+static int8_t option_source(const struct config_sources *sources, const struct option_row *row)
+{
+    if (!str_is_null(metadata_config_get(sources->this_broker, str_of(row->key))))
+        return SOURCE_DYNAMIC_BROKER;
+    if (!str_is_null(metadata_config_get(sources->all_brokers, str_of(row->key))))
+        return SOURCE_DYNAMIC_DEFAULT_BROKER;
+    return options_is_set(sources->call->env->file_options, row) ? SOURCE_STATIC_BROKER : SOURCE_DEFAULT;
+}
+
+static bool has_default(const struct option_row *row)
+{
+    return options_fallback(row) == NULL && (row->flags & ALTERED) != ALTERED &&
+           (row->flags & (NO_DEFAULT | PLUGIN)) == 0;
+}
+
+/* Kafka shows no value for an option whose default is that of an older option. */
+static bool has_value(const struct config_sources *sources, const struct option_row *row)
+{
+    return (options_fallback(row) == NULL && (row->flags & NO_DEFAULT) == 0) ||
+           option_source(sources, row) != SOURCE_DEFAULT;
+}
+
+static void add_synonym(config_entry *entry, struct str name, struct str value, int8_t source)
+{
+    if (str_is_null(value) || entry->synonyms_count == SYNONYMS_MAX)
+        return;
+    entry->synonyms[entry->synonyms_count].name = name;
+    entry->synonyms[entry->synonyms_count].value = value;
+    entry->synonyms[entry->synonyms_count++].source = source;
+}
+
+/* Every place that gives the option a value, the most specific first; then the same for its fallbacks. */
+static void add_option_synonyms(const struct config_sources *sources, const struct option_row *row,
+                                config_entry *entry)
+{
+    for (; row != NULL; row = options_fallback(row)) {
+        struct str key = str_of(row->key);
+
+        add_synonym(entry, key, metadata_config_get(sources->this_broker, key), SOURCE_DYNAMIC_BROKER);
+        add_synonym(entry, key, metadata_config_get(sources->all_brokers, key),
+                    SOURCE_DYNAMIC_DEFAULT_BROKER);
+        if (options_is_set(sources->call->env->file_options, row))
+            add_synonym(entry, key, value_in(sources, sources->call->env->file_options, row),
+                        SOURCE_STATIC_BROKER);
+        if (has_default(row))
+            add_synonym(entry, key, default_of(sources, row), SOURCE_DEFAULT);
+    }
+}
+
+static bool begin_entry(const struct config_sources *sources, const char *name, const char *documentation,
+                        config_entry *entry)
+{
+    message_init(&describe_configs_response_resource_result_schema, entry);
+    entry->name = str_of(name);
+    entry->documentation = sources->documentation ? str_of(documentation) : str_null();
+    if (!sources->synonyms)
+        return true;
+    entry->synonyms = sources->room;
+    return entry->synonyms != NULL;
+}
+
+/* Copies the synonyms of a complete entry to a place of their own. */
+static bool finish_entry(const struct config_sources *sources, config_entry *entry)
+{
+    size_t count = (size_t)entry->synonyms_count;
+
+    if (!sources->synonyms)
+        return true;
+    entry->synonyms = arena_array(sources->call->arena, count, sizeof *entry->synonyms);
+    if (entry->synonyms != NULL && count > 0)
+        memcpy(entry->synonyms, sources->room, count * sizeof *entry->synonyms);
+    return entry->synonyms != NULL;
+}
+
+static int8_t topic_type(const struct topic_config_row *row)
+{
+    switch (row->type) {
+    case TOPIC_CONFIG_BOOL:
+        return TYPE_BOOLEAN;
+    case TOPIC_CONFIG_INT:
+        return row->max > INT32_MAX ? TYPE_LONG : TYPE_INT;
+    case TOPIC_CONFIG_DOUBLE:
+        return TYPE_DOUBLE;
+    case TOPIC_CONFIG_POLICY:
+    case TOPIC_CONFIG_REPLICAS:
+        return TYPE_LIST;
+    default:
+        return TYPE_STRING;
+    }
+}
+
+bool config_entry_of_topic(const struct config_sources *sources, const struct topic_config_row *row,
+                           topic_override_fn get, const void *overrides, config_entry *ret)
+{
+    const struct option_row *option = row->option == NULL ? NULL : options_find(row->option);
+    struct buf text;
+    bool own;
+
+    if (!begin_entry(sources, row->name, row->text, ret))
+        return false;
+    buf_init(&text, VALUE_BYTES_MAX);
+    own = topic_config_value(row, get, overrides, sources->call->env->options, &text);
+    ret->value = keep_value(sources->call->arena, &text);
+    ret->config_type = topic_type(row);
+    ret->config_source = own              ? SOURCE_TOPIC
+                         : option != NULL ? option_source(sources, option)
+                                          : SOURCE_DEFAULT;
+    if (sources->synonyms && own)
+        add_synonym(ret, ret->name, ret->value, SOURCE_TOPIC);
+    if (sources->synonyms && option != NULL && has_value(sources, option))
+        add_option_synonyms(sources, option, ret);
+    return finish_entry(sources, ret) && !str_is_null(ret->value);
+}
+
+static int8_t option_type(const struct option_row *row)
+{
+    return (row->flags & PLUGIN) != 0        ? TYPE_UNKNOWN
+           : (row->flags & SECRET) != 0      ? TYPE_PASSWORD
+           : (row->flags & LIST) != 0        ? TYPE_LIST
+           : row->type == OPTION_TYPE_BOOL   ? TYPE_BOOLEAN
+           : row->type == OPTION_TYPE_STR    ? TYPE_STRING
+           : row->type == OPTION_TYPE_DOUBLE ? TYPE_DOUBLE
+           : row->max > INT32_MAX            ? TYPE_LONG
+                                             : TYPE_INT;
+}
+
+/* Where a secret comes from may be known. */
+static void hide_value(config_entry *entry)
+{
+    entry->is_sensitive = true;
+    entry->value = str_null();
+    for (int32_t i = 0; i < entry->synonyms_count; i++)
+        entry->synonyms[i].value = str_null();
+}
+
+/* `key`: the option's, or that of a listener. */
+static bool is_value_hidden(const struct config_sources *sources, const struct option_row *row,
+                            const char *key)
+{
+    return (row->flags & PLUGIN) != 0 || options_is_hidden(sources->call->env->options, row, key) ||
+           options_is_hidden(sources->call->env->file_options, row, key);
+}
+
+bool config_entry_of_option(const struct config_sources *sources, const struct option_row *row,
+                            config_entry *ret)
+{
+    if (!begin_entry(sources, row->key, row->text, ret))
+        return false;
+    ret->config_source = option_source(sources, row);
+    ret->config_type = option_type(row);
+    ret->read_only = (row->flags & DYNAMIC) != DYNAMIC;
+    ret->value = str_null();
+    if (has_value(sources, row)) {
+        ret->value = value_in(sources, sources->call->env->options, row);
+        if (str_is_null(ret->value))
+            return false;
+        if (sources->synonyms)
+            add_option_synonyms(sources, row, ret);
+    }
+    if (is_value_hidden(sources, row, row->key))
+        hide_value(ret);
+    return finish_entry(sources, ret);
+}
+
+/* ---- what listeners have of their own ---- */
+
+static struct str value_of_setting(const struct config_sources *sources,
+                                   const struct listener_setting *setting)
+{
+    struct buf text;
+
+    if (setting == NULL)
+        return str_null();
+    buf_init(&text, VALUE_BYTES_MAX);
+    option_value_format(setting->row, setting->value, &text);
+    return keep_value(sources->call->arena, &text);
+}
+
+/* By place first, and in each the listener's own before that of all: as Kafka lists them. */
+static void add_listener_synonyms(const struct config_sources *sources,
+                                  const struct listener_setting *setting, config_entry *entry)
+{
+    const struct broker_options *file = sources->call->env->file_options;
+    struct str own = str_of(setting->key);
+    struct str base = str_of(setting->row->key);
+
+    add_synonym(entry, own, metadata_config_get(sources->this_broker, own), SOURCE_DYNAMIC_BROKER);
+    add_synonym(entry, own, metadata_config_get(sources->all_brokers, own), SOURCE_DYNAMIC_DEFAULT_BROKER);
+    add_synonym(entry, base, metadata_config_get(sources->all_brokers, base), SOURCE_DYNAMIC_DEFAULT_BROKER);
+    add_synonym(entry, own, value_of_setting(sources, options_find_listener_setting(file, own)),
+                SOURCE_STATIC_BROKER);
+    if (options_is_set(file, setting->row))
+        add_synonym(entry, base, value_in(sources, file, setting->row), SOURCE_STATIC_BROKER);
+    if (has_default(setting->row))
+        add_synonym(entry, base, default_of(sources, setting->row), SOURCE_DEFAULT);
+}
+
+bool config_entry_of_listener(const struct config_sources *sources, const struct listener_setting *setting,
+                              config_entry *ret)
+{
+    struct str name = str_of(setting->key);
+
+    if (!begin_entry(sources, setting->key, NULL, ret))
+        return false;
+    ret->value = value_of_setting(sources, setting);
+    if (str_is_null(ret->value))
+        return false;
+    ret->config_source = !str_is_null(metadata_config_get(sources->this_broker, name)) ? SOURCE_DYNAMIC_BROKER
+                         : !str_is_null(metadata_config_get(sources->all_brokers, name))
+                             ? SOURCE_DYNAMIC_DEFAULT_BROKER
+                             : SOURCE_STATIC_BROKER;
+    ret->config_type = option_type(setting->row);
+    ret->read_only = true; /* says Kafka, which knows the names for all listeners only */
+    if (sources->synonyms)
+        add_listener_synonyms(sources, setting, ret);
+    if (is_value_hidden(sources, setting->row, setting->key))
+        hide_value(ret);
+    return finish_entry(sources, ret);
+}
+
+bool config_entry_of_group(const struct config_sources *sources, const struct group_config_row *row,
+                           const struct metadata_configs *own, config_entry *ret)
+{
+    const struct option_row *option = options_find(row->option);
+    struct str value = metadata_config_get(own, str_of(row->name));
+
+    if (!begin_entry(sources, row->name, option->text, ret))
+        return false;
+    ret->value = str_is_null(value) ? value_in(sources, sources->call->env->options, option) : value;
+    ret->config_source = str_is_null(value) ? option_source(sources, option) : SOURCE_GROUP;
+    ret->config_type = TYPE_INT;
+    if (sources->synonyms) {
+        add_synonym(ret, ret->name, value, SOURCE_GROUP);
+        add_option_synonyms(sources, option, ret);
+    }
+    return finish_entry(sources, ret) && !str_is_null(ret->value);
+}
+
+bool config_entry_of_kept(const struct config_sources *sources, const struct kept_config *row,
+                          struct str value, config_entry *ret)
+{
+    if (!begin_entry(sources, row->name, NULL, ret))
+        return false;
+    ret->value = value;
+    ret->config_source = SOURCE_GROUP;
+    ret->config_type = row->words == NULL ? TYPE_INT : TYPE_STRING;
+    if (sources->synonyms)
+        add_synonym(ret, ret->name, value, SOURCE_GROUP);
+    return finish_entry(sources, ret);
+}
+
+bool config_entry_of_client_metrics(const struct config_sources *sources,
+                                    const struct client_metrics_row *row, const struct metadata_configs *own,
+                                    config_entry *ret)
+{
+    bool altered = !str_is_null(metadata_config_get(own, str_of(row->name)));
+
+    if (!begin_entry(sources, row->name, row->text, ret))
+        return false;
+    ret->value = client_metrics_value(row, own, sources->call->arena);
+    ret->config_source = altered ? SOURCE_CLIENT_METRICS : SOURCE_DEFAULT;
+    ret->config_type = row->list ? TYPE_LIST : TYPE_INT;
+    if (sources->synonyms && altered)
+        add_synonym(ret, ret->name, ret->value, SOURCE_CLIENT_METRICS);
+    return finish_entry(sources, ret) && !str_is_null(ret->value);
+}
+
+static void add_altered_synonym(config_entry *entry, int8_t source)
+{
+    struct describe_configs_response_synonym *synonym = &entry->synonyms[entry->synonyms_count++];
+
+    synonym->name = entry->name;
+    synonym->value = entry->value;
+    synonym->source = source;
+}
+
+bool config_entry_of_altered(const struct config_sources *sources, const struct metadata_config *config,
+                             bool of_all, config_entry *ret)
+{
+    bool own = !of_all && !str_is_null(metadata_config_get(sources->this_broker, config->name));
+    bool all = !str_is_null(metadata_config_get(sources->all_brokers, config->name));
+    char *key = arena_str_dup(sources->call->arena, config->name);
+    const struct option_row *row = key == NULL ? NULL : options_find_base(key);
+    bool hidden = row == NULL || (row->flags & SECRET) != 0;
+
+    if (key == NULL || !begin_entry(sources, key, row == NULL ? NULL : row->text, ret))
+        return false;
+    ret->value = hidden ? str_null() : config->value;
+    ret->config_source = own ? SOURCE_DYNAMIC_BROKER : SOURCE_DYNAMIC_DEFAULT_BROKER;
+    ret->config_type = row == NULL ? TYPE_UNKNOWN : option_type(row);
+    ret->read_only = row == NULL;
+    ret->is_sensitive = hidden;
+    if (sources->synonyms && own)
+        add_altered_synonym(ret, SOURCE_DYNAMIC_BROKER);
+    if (sources->synonyms && all)
+        add_altered_synonym(ret, SOURCE_DYNAMIC_DEFAULT_BROKER);
+    return finish_entry(sources, ret);
+}

@@ -1,0 +1,75 @@
+/* One setting as DescribeConfigs and CreateTopics show it: its value, where that comes from, and which values
+ * it hides.  Thread: control. */
+#ifndef PENSTOCK_BROKER_API_ADMIN_CONFIG_ENTRIES_H
+#define PENSTOCK_BROKER_API_ADMIN_CONFIG_ENTRIES_H
+
+#include "broker/group/core/group_config.h"
+#include "broker/group/core/kept_configs.h"
+#include "broker/metadata/image/image.h"
+#include "broker/options/options.h"
+#include "broker/partition/topic_config.h"
+#include "broker/reconfig/client_metrics.h"
+#include "broker/request/call.h"
+
+#include "msg/describe_configs.h"
+
+enum config_source { /* the numbers of DescribeConfigsResponse.ConfigSource */
+                     SOURCE_TOPIC = 1,
+                     SOURCE_DYNAMIC_BROKER = 2,
+                     SOURCE_DYNAMIC_DEFAULT_BROKER = 3,
+                     SOURCE_STATIC_BROKER = 4,
+                     SOURCE_DEFAULT = 5,
+                     SOURCE_DYNAMIC_BROKER_LOGGER = 6,
+                     SOURCE_CLIENT_METRICS = 7,
+                     SOURCE_GROUP = 8,
+};
+
+enum config_type { /* ConfigDef.Type as DescribeConfigs numbers it */
+                   TYPE_UNKNOWN = 0,
+                   TYPE_BOOLEAN = 1,
+                   TYPE_STRING = 2,
+                   TYPE_INT = 3,
+                   TYPE_LONG = 5,
+                   TYPE_DOUBLE = 6,
+                   TYPE_LIST = 7,
+                   TYPE_PASSWORD = 9,
+};
+
+typedef struct describe_configs_response_resource_result config_entry;
+
+/* What the entries of one request are made from. */
+struct config_sources {
+    struct call *call; /* arena and options */
+    const struct metadata_configs *all_brokers;
+    const struct metadata_configs *this_broker;
+    struct describe_configs_response_synonym *room; /* for the current entry; NULL: out of memory */
+    bool synonyms;
+    bool documentation;
+};
+
+void config_sources_init(struct config_sources *sources, struct call *call,
+                         const struct metadata_image *image);
+
+/* All return false when out of memory.  `get` and `overrides`: the topic's own settings. */
+bool config_entry_of_topic(const struct config_sources *sources, const struct topic_config_row *row,
+                           topic_override_fn get, const void *overrides, config_entry *ret);
+/* `own`: the group's own settings; NULL: none. */
+bool config_entry_of_group(const struct config_sources *sources, const struct group_config_row *row,
+                           const struct metadata_configs *own, config_entry *ret);
+/* Settings of the group that are stored without having an effect. */
+bool config_entry_of_kept(const struct config_sources *sources, const struct kept_config *row,
+                          struct str value, config_entry *ret);
+/* The same for a subscription. */
+bool config_entry_of_client_metrics(const struct config_sources *sources,
+                                    const struct client_metrics_row *row, const struct metadata_configs *own,
+                                    config_entry *ret);
+bool config_entry_of_option(const struct config_sources *sources, const struct option_row *row,
+                            config_entry *ret);
+bool config_entry_of_listener(const struct config_sources *sources, const struct listener_setting *setting,
+                              config_entry *ret);
+/* An altered setting, of all brokers or of this one.  The value of an unknown name is not shown: it may be a
+ * secret. */
+bool config_entry_of_altered(const struct config_sources *sources, const struct metadata_config *config,
+                             bool of_all, config_entry *ret);
+
+#endif

@@ -1,0 +1,107 @@
+/* ListConfigResources: what has, or may have, settings of its own. */
+#include "broker/request/api_metadata.h"
+#include "broker/request/handlers.h"
+#include "protocol/error_codes.h"
+
+#include "msg/list_config_resources.h"
+
+#include <stdlib.h>
+
+typedef struct list_config_resources_response_config_resource config_resource;
+
+struct listing {
+    struct call *call;
+    struct list_config_resources_response *response;
+    int32_t room;
+    enum metadata_resource type;
+    bool failed;
+};
+
+static bool add_resource(struct listing *listing, struct str name)
+{
+    struct list_config_resources_response *response = listing->response;
+    config_resource *grown;
+
+    if (response->config_resources_count == listing->room) {
+        int32_t room = listing->room == 0 ? 64 : 2 * listing->room;
+
+        grown = arena_array(listing->call->arena, (size_t)room, sizeof *grown);
+        if (grown == NULL) {
+            listing->failed = true;
+            return false;
+        }
+        if (listing->room > 0)
+            memcpy(grown, response->config_resources, (size_t)listing->room * sizeof *grown);
+        response->config_resources = grown;
+        listing->room = room;
+    }
+    response->config_resources[response->config_resources_count].resource_name = name;
+    response->config_resources[response->config_resources_count++].resource_type = (int8_t)listing->type;
+    return true;
+}
+
+static bool add_topic_resource(void *arg, const struct metadata_topic *topic)
+{
+    return add_resource(arg, metadata_topic_name(topic));
+}
+
+static bool add_configs(void *arg, const struct metadata_configs *configs)
+{
+    struct listing *listing = arg;
+
+    return configs->type != listing->type || add_resource(listing, configs->name);
+}
+
+/* The request's types as a set of their bits; each type is a power of two.  False: one is unknown. */
+static bool wanted_types(const struct call *call, unsigned *ret)
+{
+    const struct list_config_resources_request *request = call->request;
+    const unsigned known = METADATA_RESOURCE_TOPIC | METADATA_RESOURCE_BROKER |
+                           METADATA_RESOURCE_BROKER_LOGGER | METADATA_RESOURCE_CLIENT_METRICS |
+                           METADATA_RESOURCE_GROUP;
+
+    *ret = 0;
+    for (int32_t i = 0; i < request->resource_types_count; i++) {
+        unsigned type = (unsigned)request->resource_types[i];
+
+        if ((type & known) != type || type == 0 || (type & (type - 1)) != 0)
+            return false;
+        *ret |= type;
+    }
+    if (*ret == 0)
+        *ret = call->version == 0 ? METADATA_RESOURCE_CLIENT_METRICS : known;
+    return true;
+}
+
+void api_handle_list_config_resources(struct call *call)
+{
+    static const enum metadata_resource types[] = {METADATA_RESOURCE_TOPIC, METADATA_RESOURCE_BROKER,
+                                                   METADATA_RESOURCE_BROKER_LOGGER,
+                                                   METADATA_RESOURCE_CLIENT_METRICS, METADATA_RESOURCE_GROUP};
+    const struct metadata_image *image = call_image(call);
+    unsigned wanted;
+
+    CALL_RESPONSE(list_config_resources_response, response);
+    struct listing listing = {.call = call, .response = &response, .failed = image == NULL};
+
+    if (!wanted_types(call, &wanted)) {
+        response.error_code = KAFKA_UNSUPPORTED_VERSION;
+        call_respond(call, &response);
+        return;
+    }
+    for (size_t i = 0; i < sizeof types / sizeof types[0] && !listing.failed; i++) {
+        listing.type = types[i];
+        if ((wanted & (unsigned)types[i]) == 0)
+            continue;
+        if (types[i] == METADATA_RESOURCE_TOPIC)
+            metadata_topic_each(image, add_topic_resource, &listing);
+        else if (types[i] == METADATA_RESOURCE_BROKER || types[i] == METADATA_RESOURCE_BROKER_LOGGER)
+            add_resource(&listing, str_of(arena_printf(call->arena, "%d", call->env->node_id)));
+        else
+            metadata_configs_each(image, add_configs, &listing);
+    }
+    if (listing.failed)
+        call_fail(call, "out of memory");
+    else
+        call_respond(call, &response);
+}

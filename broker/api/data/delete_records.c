@@ -1,0 +1,181 @@
+/* DeleteRecords: raises log start offsets, and waits until the replicas have done so, too. */
+#include "broker/request/call_access.h"
+#include "broker/request/error_map.h"
+#include "broker/request/handlers.h"
+#include "broker/security/audit.h"
+#include "protocol/error_codes.h"
+
+#include "msg/delete_records.h"
+
+#include <inttypes.h>
+
+#define LOOK_AGAIN_MS 50 /* followers tell where their logs begin when they fetch */
+
+/* A partition whose records are gone here. */
+struct raised_start {
+    struct str topic;
+    int64_t offset; /* where all replicas shall begin */
+    struct delete_records_response_partition_result *result;
+};
+
+struct deletion {
+    struct call *call;
+    struct delete_records_response response;
+    struct raised_start *awaited;
+    uint32_t awaited_count;
+    struct loop_timer timer;
+    int64_t deadline_us;
+};
+
+static int16_t delete_from(struct call *call, struct str topic,
+                           const struct delete_records_request_partition *want, int64_t *ret_start)
+{
+    struct partition *partition;
+    unsigned visit;
+    struct log *log;
+    int16_t error;
+
+    error = call_partition(call, ACL_DELETE, topic, want->partition_index, &partition);
+    if (error != KAFKA_NONE)
+        return error;
+    log = partition_enter(partition, &visit);
+    if (partition->internal)
+        error = KAFKA_INVALID_TOPIC_EXCEPTION;
+    else if (log == NULL)
+        error = KAFKA_KAFKA_STORAGE_ERROR;
+    else if (!partition_is_led(partition))
+        error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+    else if (log_is_only_compacted(log))
+        error = KAFKA_POLICY_VIOLATION;
+    else
+        error = error_of_status(log_raise_start(log, want->offset, ret_start));
+    if (log != NULL)
+        partition_leave(partition, visit);
+    if (error == KAFKA_NONE) {
+        partition_notify(partition);
+        audit_change(call->principal, "records.deleted", "topic=\"%.*s\" partition=%d before_offset=%" PRId64,
+                     STR_FORMAT(topic), want->partition_index, *ret_start);
+    }
+    partition_unref(partition);
+    return error;
+}
+
+/* ---- replicas ---- */
+
+/* Whether there is nothing more to wait for.  Who waits holds no partition: it may be deleted meanwhile. */
+static bool has_reached_start(struct call *call, const struct raised_start *raised)
+{
+    struct delete_records_response_partition_result *result = raised->result;
+    struct partition *partition;
+
+    result->error_code =
+        call_partition(call, ACL_NOTHING, raised->topic, result->partition_index, &partition);
+    result->low_watermark = -1;
+    if (result->error_code != KAFKA_NONE)
+        return true;
+    result->error_code = partition_start_everywhere(partition, &result->low_watermark);
+    partition_unref(partition);
+    return result->error_code != KAFKA_NONE || result->low_watermark >= raised->offset;
+}
+
+static void look_at_replicas(struct loop_timer *timer)
+{
+    struct deletion *deletion = CONTAINER_OF(timer, struct deletion, timer);
+    struct call *call = deletion->call;
+    uint32_t left = 0;
+
+    for (uint32_t i = 0; i < deletion->awaited_count; i++) {
+        if (!has_reached_start(call, &deletion->awaited[i]))
+            deletion->awaited[left++] = deletion->awaited[i];
+    }
+    deletion->awaited_count = left;
+    if (left > 0 && clock_monotonic_us(call->env->clock) < deletion->deadline_us) {
+        loop_timer_start(call->loop, timer, LOOK_AGAIN_MS);
+        return;
+    }
+    for (uint32_t i = 0; i < left; i++)
+        deletion->awaited[i].result->error_code = KAFKA_REQUEST_TIMED_OUT;
+    call_set_cancel(call, NULL);
+    call_respond(call, &deletion->response);
+}
+
+static void cancel_deletion(struct call *call)
+{
+    struct deletion *deletion = call->state;
+
+    loop_timer_stop(call->loop, &deletion->timer);
+    call_discard(call);
+}
+
+static void await_replicas(struct call *call)
+{
+    struct deletion *deletion = call->state;
+
+    loop_timer_init(&deletion->timer, look_at_replicas);
+    call_set_cancel(call, cancel_deletion);
+    look_at_replicas(&deletion->timer);
+}
+
+/* ---- the request ---- */
+
+static void delete_from_topic(struct deletion *deletion, const struct delete_records_request_topic *topic,
+                              struct delete_records_response_topic_result *result)
+{
+    for (int32_t k = 0; k < topic->partitions_count; k++) {
+        struct delete_records_response_partition_result *part = &result->partitions[k];
+        int64_t start = -1;
+
+        part->partition_index = topic->partitions[k].partition_index;
+        part->error_code = delete_from(deletion->call, topic->name, &topic->partitions[k], &start);
+        part->low_watermark = part->error_code == KAFKA_NONE ? start : -1;
+        if (part->error_code == KAFKA_NONE)
+            deletion->awaited[deletion->awaited_count++] = (struct raised_start){topic->name, start, part};
+    }
+}
+
+static bool prepare_deletion(struct deletion *deletion, const struct delete_records_request *request)
+{
+    struct arena *arena = deletion->call->arena;
+    struct delete_records_response *response = &deletion->response;
+    size_t count = 0;
+
+    message_init(&delete_records_response_schema, response);
+    response->topics = arena_array(arena, (size_t)request->topics_count, sizeof *response->topics);
+    if (response->topics == NULL)
+        return false;
+    response->topics_count = request->topics_count;
+    for (int32_t i = 0; i < request->topics_count; i++) {
+        struct delete_records_response_topic_result *result = &response->topics[i];
+
+        result->name = request->topics[i].name;
+        result->partitions_count = request->topics[i].partitions_count;
+        result->partitions = arena_array(arena, (size_t)result->partitions_count, sizeof *result->partitions);
+        if (result->partitions == NULL)
+            return false;
+        count += (size_t)result->partitions_count;
+    }
+    deletion->awaited = arena_array(arena, count, sizeof *deletion->awaited);
+    return deletion->awaited != NULL;
+}
+
+void api_handle_delete_records(struct call *call)
+{
+    const struct delete_records_request *request = call->request;
+    struct deletion *deletion = arena_alloc_zero(call->arena, sizeof *deletion);
+
+    if (deletion != NULL)
+        deletion->call = call;
+    if (deletion == NULL || !prepare_deletion(deletion, request)) {
+        call_fail(call, "out of memory");
+        return;
+    }
+    for (int32_t i = 0; i < request->topics_count; i++)
+        delete_from_topic(deletion, &request->topics[i], &deletion->response.topics[i]);
+    if (call->env->peers == NULL) {
+        call_respond(call, &deletion->response);
+        return;
+    }
+    deletion->deadline_us = clock_monotonic_us(call->env->clock) + (int64_t)request->timeout_ms * 1000;
+    call->state = deletion;
+    call_on_loop(call, await_replicas);
+}

@@ -1,0 +1,648 @@
+/* Fetch: what to read comes from the request or its session, a partition_reader reads it and waits for more,
+ * and the answer refers to the segments' files. */
+#include "broker/api/data/fetch_session.h"
+#include "broker/log/repair.h"
+#include "broker/options/options.h"
+#include "broker/partition/partition_reader.h"
+#include "broker/replication/limits.h"
+#include "broker/replication/repairs.h"
+#include "broker/request/call.h"
+#include "broker/request/error_map.h"
+#include "broker/request/handlers.h"
+#include "broker/request/leader_hints.h"
+#include "broker/request/session.h"
+#include "protocol/error_codes.h"
+
+#include "msg/fetch.h"
+
+#define READ_COMMITTED            1
+#define VERSION_OF_REPLICA_CHOICE 11
+#define RACK_SELECTOR             "org.apache.kafka.common.replica.RackAwareReplicaSelector"
+#define NO_EPOCH                  (-1)
+
+/* Earlier clients do not know KAFKA_STORAGE_ERROR, and would take it for one that is final. */
+#define STORAGE_ERROR_FROM        6
+
+/* About what an answer takes beside records: for itself, and for each partition that has some. */
+#define ANSWER_BYTES              20
+#define PART_BYTES                60
+
+struct fetch;
+
+/* One partition of a fetch. */
+struct fetch_part {
+    struct reader_part reading;
+    struct fetch_part *next;
+    struct fetch *fetch;
+    const struct fetch_want *want;
+    int16_t error;
+    bool noted;     /* the partition knows of this fetch, or another replica was looked for */
+    int32_t nearer; /* the replica in the consumer's rack, where it shall read; -1: here */
+    bool diverging;
+    int32_t diverging_epoch;
+    int64_t diverging_end_offset;
+};
+
+struct fetch {
+    struct call *call;
+    struct fetch_context context;
+    struct fetch_part *first; /* in the order to serve them */
+    struct fetch_part *last;
+    unsigned part_count;
+    bool is_from_broker; /* a follower or a repair, with CLUSTER_ACTION */
+    bool refused;        /* a replica that may not be one */
+    bool out_of_memory;  /* something was not looked at */
+    struct partition_reader reader;
+    struct leader_hints hints;
+    struct str rack;      /* the consumer's; "": it has said none */
+    int32_t replica_id;   /* negative: a consumer */
+    int64_t broker_epoch; /* of the replica's broker; -1: not said */
+};
+
+/* ---- reading ---- */
+
+/* Whether the client's log has left ours (KIP-595: only since version 12). */
+static int16_t check_divergence(struct fetch_part *part)
+{
+    int32_t last = part->want->last_fetched_epoch;
+    int64_t end_offset;
+    int32_t epoch;
+    unsigned visit;
+    struct log *log;
+
+    if (last < 0 || part->fetch->call->version < 12)
+        return KAFKA_NONE;
+    log = partition_enter(part->reading.partition, &visit);
+    if (log == NULL)
+        return KAFKA_KAFKA_STORAGE_ERROR;
+    log_epoch_end(log, last, partition_leader_epoch(part->reading.partition), &epoch, &end_offset);
+    part->reading.read.offsets = log_offsets(log);
+    partition_leave(part->reading.partition, visit);
+    if (epoch == NO_EPOCH)
+        return KAFKA_OFFSET_OUT_OF_RANGE;
+    part->diverging = epoch != last || end_offset < part->want->offset;
+    part->diverging_epoch = epoch;
+    part->diverging_end_offset = end_offset;
+    return KAFKA_NONE;
+}
+
+/* Another replica: everything there is, up to the end.  That it comes counts once, however often it looks. */
+static int16_t note_replica(struct fetch_part *part)
+{
+    const struct fetch_want *want = part->want;
+    struct follower_fetch fetch = {.replica_id = part->fetch->replica_id,
+                                   .leader_epoch = want->leader_epoch,
+                                   .last_epoch = want->last_fetched_epoch,
+                                   .broker_epoch = part->fetch->broker_epoch,
+                                   .offset = want->offset,
+                                   .log_start_offset = want->log_start_offset};
+    struct epoch_end diverging = {.epoch = NO_EPOCH};
+    int16_t error = KAFKA_NONE;
+
+    if (!part->noted)
+        error = partition_note_follower(part->reading.partition, &fetch, &diverging);
+    if (error == KAFKA_UNKNOWN_LEADER_EPOCH &&
+        want->leader_epoch < 0) /* no epoch was said: it is no replica */
+        error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+    part->noted = true;
+    part->reading.held = copy_limits_wait_us(part->fetch->call->env->copy_limits, THROTTLED_AS_LEADER,
+                                             part->reading.partition) > 0 &&
+                         !partition_has_in_sync(part->reading.partition, part->fetch->replica_id);
+    part->diverging = diverging.epoch != NO_EPOCH;
+    part->diverging_epoch = diverging.epoch;
+    part->diverging_end_offset = diverging.end_offset;
+    return error;
+}
+
+/* Consumers may read from any replica, if they know how to find them. */
+static int16_t check_role(const struct fetch_part *part)
+{
+    int16_t error = partition_check_leader(part->reading.partition, part->want->leader_epoch);
+    struct follow_position position;
+
+    if (error != KAFKA_NOT_LEADER_OR_FOLLOWER || part->fetch->replica_id >= 0 ||
+        part->fetch->call->version < VERSION_OF_REPLICA_CHOICE ||
+        !partition_follow_position(part->reading.partition, &position))
+        return error;
+    return KAFKA_NONE;
+}
+
+static bool is_in_rack(void *arg, int32_t broker_id)
+{
+    const struct fetch *fetch = arg;
+    const struct metadata_broker *broker = metadata_broker_find(fetch->hints.image, broker_id);
+
+    return broker != NULL && !broker->fenced && str_equal(broker->rack, fetch->rack);
+}
+
+/* Whether a consumer has a replica in its own rack, and we are not there (KIP-392). */
+static bool sends_elsewhere(struct fetch_part *part)
+{
+    struct fetch *fetch = part->fetch;
+    unsigned visit;
+    struct log *log;
+
+    if (part->noted || fetch->rack.length == 0 || is_in_rack(fetch, fetch->call->env->node_id))
+        return false;
+    part->noted = true;
+    part->nearer = partition_choose_replica(part->reading.partition, part->want->offset, is_in_rack, fetch);
+    if (part->nearer < 0)
+        return false;
+    log = partition_enter_any(part->reading.partition, &visit);
+    if (log != NULL) {
+        part->reading.read.offsets = log_offsets(log);
+        partition_leave(part->reading.partition, visit);
+    }
+    return true;
+}
+
+static bool may_read(struct reader_part *reading)
+{
+    struct fetch_part *part = CONTAINER_OF(reading, struct fetch_part, reading);
+
+    part->diverging = false;
+    part->error = check_role(part);
+    if (part->error == KAFKA_NONE)
+        part->error = part->fetch->replica_id >= 0 ? note_replica(part) : check_divergence(part);
+    return part->error == KAFKA_NONE && !part->diverging && !sends_elsewhere(part);
+}
+
+static int16_t error_of_read(enum pst_status status)
+{
+    switch (status) {
+    case PST_NOT_FOUND:
+        return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    case PST_AGAIN: /* the client comes back for it */
+        return KAFKA_NONE;
+    default:
+        return error_of_status(status);
+    }
+}
+
+/* Consumers need the permission to read each topic, followers one on the cluster. */
+static int16_t find_partition(const struct fetch *fetch, enum acl_operation operation,
+                              struct fetch_part *part)
+{
+    const struct fetch_want *want = part->want;
+    struct partition **ret = &part->reading.partition;
+
+    return fetch->context.topic_ids
+               ? call_partition_by_id(fetch->call, operation, &want->topic_id, want->partition, ret)
+               : call_partition(fetch->call, operation, want->topic, want->partition, ret);
+}
+
+/* ---- answering ---- */
+
+static int64_t smaller(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+static void release_segment(void *owner)
+{
+    segment_unref(owner);
+}
+
+static bool fill_aborted(const struct fetch_part *part, struct fetch_response_partition_data *data)
+{
+    const struct log_fetch *read = &part->reading.read.fetch;
+
+    if (part->fetch->reader.view != VIEW_LAST_STABLE) {
+        data->aborted_transactions_count = -1;
+        return true;
+    }
+    data->aborted_transactions =
+        arena_array(part->fetch->call->arena, read->aborted_count, sizeof *data->aborted_transactions);
+    if (data->aborted_transactions == NULL)
+        return false;
+    data->aborted_transactions_count = (int32_t)read->aborted_count;
+    for (unsigned i = 0; i < read->aborted_count; i++) {
+        data->aborted_transactions[i].producer_id = read->aborted[i].producer_id;
+        data->aborted_transactions[i].first_offset = read->aborted[i].first_offset;
+    }
+    return true;
+}
+
+/* The name of a partition that the request may know by its id alone; null: nobody knows it. */
+static struct str name_of_wanted(const struct fetch_part *part)
+{
+    const struct metadata_image *image;
+    const struct metadata_topic *topic;
+
+    if (part->reading.partition != NULL)
+        return partition_topic(part->reading.partition);
+    if (part->want->topic.length > 0)
+        return part->want->topic;
+    image = call_image(part->fetch->call);
+    topic = image == NULL ? NULL : metadata_topic_find_by_id(image, &part->want->topic_id);
+    return topic == NULL ? str_null() : metadata_topic_name(topic);
+}
+
+static void fill_error(const struct fetch_part *part, struct fetch_response_partition_data *data)
+{
+    const struct call *call = part->fetch->call;
+
+    data->error_code = part->error;
+    if (part->error == KAFKA_KAFKA_STORAGE_ERROR && call->version < STORAGE_ERROR_FROM)
+        data->error_code = KAFKA_NOT_LEADER_OR_FOLLOWER;
+    data->high_watermark = -1;
+    data->aborted_transactions_count =
+        part->reading.partition == NULL && part->error != KAFKA_NOT_LEADER_OR_FOLLOWER ? 0 : -1;
+    if (call->version >= 16 &&
+        (part->error == KAFKA_NOT_LEADER_OR_FOLLOWER || part->error == KAFKA_FENCED_LEADER_EPOCH))
+        leader_hints_find(&part->fetch->hints, name_of_wanted(part), part->want->partition,
+                          &data->current_leader.leader_id, &data->current_leader.leader_epoch);
+}
+
+/* Replicas know where brokers are. */
+static bool fill_endpoints(const struct fetch *fetch, struct fetch_response *response)
+{
+    const struct leader_hints *hints = &fetch->hints;
+
+    if (fetch->replica_id >= 0)
+        return true;
+    response->node_endpoints =
+        arena_array(fetch->call->arena, hints->count, sizeof *response->node_endpoints);
+    if (response->node_endpoints == NULL)
+        return false;
+    for (uint32_t i = 0; i < hints->count; i++) {
+        const struct leader_node *node = &hints->nodes[i];
+
+        if (node->endpoint != NULL)
+            response->node_endpoints[response->node_endpoints_count++] =
+                (struct fetch_response_node_endpoint){.node_id = node->id,
+                                                      .host = node->endpoint->host,
+                                                      .port = node->endpoint->port,
+                                                      .rack = node->rack};
+    }
+    return true;
+}
+
+/* The response takes over the slice. */
+static void take_slice(struct log_slice *from, struct response_slice *to)
+{
+    *to = (struct response_slice){.fd = from->fd,
+                                  .file_position = from->position_bytes,
+                                  .length_bytes = from->length_bytes,
+                                  .hot = from->hot,
+                                  .cold_bytes = from->cold_bytes,
+                                  .release = release_segment,
+                                  .owner = from->segment};
+    from->segment = NULL;
+}
+
+/* Records leave by sendfile, so only their reader can see a wrong CRC.  It then fetches the same offset
+ * again. The table has a hash of what each connection got last of each partition; a collision costs one
+ * check, or delays one. */
+static bool is_repeated_fetch(const struct fetch_part *part)
+{
+    enum { SLOT_BITS = 14 };
+    static _Atomic uint32_t last_sent[1 << SLOT_BITS];
+    const uint64_t odd = UINT64_C(0x9e3779b97f4a7c15);
+    uint64_t reader =
+        ((uintptr_t)part->fetch->call->session * odd + (uintptr_t)part->reading.partition) * odd;
+    _Atomic uint32_t *slot = &last_sent[reader >> (64 - SLOT_BITS)];
+    uint32_t sent = (uint32_t)((reader + (uint64_t)part->want->offset) * odd >> 32);
+    bool is_repeated = atomic_load_explicit(slot, memory_order_relaxed) == sent;
+
+    atomic_store_explicit(slot, sent, memory_order_relaxed);
+    return is_repeated;
+}
+
+/* Has the first batch verified if its reader seems to be stuck there, or has found its own copy damaged. */
+static void check_if_doubted(const struct fetch_part *part)
+{
+    const struct fetch *fetch = part->fetch;
+    unsigned visit;
+    struct log *log;
+
+    if (fetch->call->env->peers == NULL ||
+        !((fetch->is_from_broker && fetch->replica_id == REPAIR_REPLICA_ID) || is_repeated_fetch(part)))
+        return;
+    log = partition_enter(part->reading.partition, &visit);
+    if (log == NULL)
+        return;
+    log_suspect(log, part->want->offset, false);
+    partition_leave(part->reading.partition, visit);
+}
+
+static bool fill_fetch_partition(struct fetch_part *part, struct fetch_response_partition_data *data,
+                                 struct response_slice *slices, unsigned *slice_count)
+{
+    struct partition_read *read = &part->reading.read;
+
+    message_init(&fetch_response_partition_data_schema, data);
+    data->partition_index = part->want->partition;
+    data->records = (struct wire_records){(const uint8_t *)"", 0, NULL};
+    if (part->error != KAFKA_NONE) {
+        fill_error(part, data);
+        return true;
+    }
+    data->high_watermark = read->offsets.high_watermark;
+    data->last_stable_offset = read->offsets.last_stable;
+    data->log_start_offset = read->offsets.start;
+    data->preferred_read_replica = part->nearer;
+    if (part->diverging) {
+        data->diverging_epoch.epoch = part->diverging_epoch;
+        data->diverging_epoch.end_offset = part->diverging_end_offset;
+    }
+    if (read->fetch.slice.length_bytes > 0) {
+        struct response_slice *slice = &slices[(*slice_count)++];
+
+        check_if_doubted(part);
+        take_slice(&read->fetch.slice, slice);
+        data->records = (struct wire_records){NULL, slice->length_bytes, slice};
+        if (part->fetch->replica_id >= 0)
+            copy_limits_note(part->fetch->call->env->copy_limits, THROTTLED_AS_LEADER,
+                             part->reading.partition, slice->length_bytes);
+        else
+            atomic_fetch_add_explicit(&part->reading.partition->read_bytes, slice->length_bytes,
+                                      memory_order_relaxed);
+    }
+    return fill_aborted(part, data);
+}
+
+static bool same_topic(const struct fetch_want *a, const struct fetch_want *b)
+{
+    return uuid_equal(&a->topic_id, &b->topic_id) && str_equal(a->topic, b->topic);
+}
+
+/* Neighbours of one topic share an entry of the answer. */
+static bool fill_fetch_topics(struct fetch *fetch, const struct fetch_answer *answers,
+                              struct fetch_response *response, struct response_slice *slices,
+                              unsigned *slice_count)
+{
+    struct arena *arena = fetch->call->arena;
+    struct fetch_response_partition_data *data = arena_array(arena, fetch->part_count, sizeof *data);
+    struct fetch_response_fetchable_topic_response *topic = NULL;
+    const struct fetch_want *topic_want = NULL;
+
+    response->responses = arena_array(arena, fetch->part_count, sizeof *response->responses);
+    if (data == NULL || response->responses == NULL)
+        return false;
+    for (struct fetch_part *part = fetch->first; part != NULL; part = part->next) {
+        if (!(answers++)->send)
+            continue;
+        if (topic == NULL || !same_topic(topic_want, part->want)) {
+            topic = &response->responses[response->responses_count++];
+            topic->topic = part->want->topic;
+            topic->topic_id = part->want->topic_id;
+            topic->partitions = data;
+            topic_want = part->want;
+        }
+        if (!fill_fetch_partition(part, data++, slices, slice_count))
+            return false;
+        topic->partitions_count++;
+    }
+    return true;
+}
+
+/* Whether the client has to wait.  Then the answer is empty, and does not count. */
+static bool is_over_quota(const struct fetch *fetch)
+{
+    struct throttle *throttle = &fetch->call->throttle;
+    int64_t bytes = ANSWER_BYTES;
+    int64_t checked;
+    bool is_over;
+
+    if (throttle->client == NULL)
+        return false;
+    for (const struct fetch_part *part = fetch->first; part != NULL; part = part->next) {
+        uint32_t length = part->reading.read.fetch.slice.length_bytes;
+
+        bytes += length == 0 ? 0 : PART_BYTES + length;
+    }
+    /* A batch may be larger than all that can be saved up: it leaves when nothing else was used lately. */
+    checked = smaller(bytes, quota_client_burst(throttle->client, QUOTA_FETCH));
+    throttle_use_work(throttle);
+    throttle_use(throttle, QUOTA_FETCH, checked);
+    is_over = throttle_left_ms(throttle) > 0;
+    if (is_over || bytes > checked)
+        quota_client_add(throttle->client, QUOTA_FETCH, is_over ? -checked : bytes - checked);
+    return is_over;
+}
+
+/* The session goes on as if there had been nothing to read. */
+static void respond_later(struct fetch *fetch)
+{
+    CALL_RESPONSE(fetch_response, response);
+    response.session_id = fetch->context.incremental ? fetch->context.session_id : 0;
+    partition_reader_release(&fetch->reader);
+    call_respond(fetch->call, &response);
+}
+
+/* There may be more to say of it, though nothing happens to it. */
+static bool has_more(const struct fetch_part *part)
+{
+    const struct log_fetch *read = &part->reading.read.fetch;
+
+    return part->error != KAFKA_NONE || part->diverging || part->reading.held ||
+           part->reading.status != PST_OK || read->slice.length_bytes > 0 || read->readable_bytes > 0 ||
+           !partition_has_in_sync(part->reading.partition, part->fetch->replica_id);
+}
+
+static struct fetch_answer answer_of(struct fetch_part *part)
+{
+    const struct partition_read *read = &part->reading.read;
+    bool has_records = read->fetch.slice.length_bytes > 0;
+    bool is_replica = part->fetch->context.is_replica;
+
+    if (part->error == KAFKA_NONE)
+        part->error = error_of_read(part->reading.status);
+    return (struct fetch_answer){
+        .want = part->want,
+        .high_watermark = read->offsets.high_watermark,
+        .log_start_offset = read->offsets.start,
+        .has_records = has_records,
+        .must_send = has_records || part->error != KAFKA_NONE || part->diverging || part->nearer >= 0,
+        .partition = is_replica && part->error == KAFKA_NONE ? part->reading.partition : NULL,
+        .again = is_replica && has_more(part)};
+}
+
+static void respond_fetch(struct call *call)
+{
+    struct fetch *fetch = call->state;
+    struct fetch_answer *answers = arena_array(call->arena, fetch->part_count, sizeof *answers);
+    struct response_slice *slices = arena_array(call->arena, fetch->part_count, sizeof *slices);
+    struct fetch_answer *answer = answers;
+    unsigned slice_count = 0;
+    int32_t session_id;
+
+    CALL_RESPONSE(fetch_response, response);
+    if (is_over_quota(fetch)) {
+        respond_later(fetch);
+        return;
+    }
+    if (answers == NULL || slices == NULL || fetch->out_of_memory)
+        goto fail;
+    call->faultless = true;
+    for (struct fetch_part *part = fetch->first; part != NULL; part = part->next) {
+        *answer++ = answer_of(part);
+        call->faultless &= part->error == KAFKA_NONE;
+    }
+    session_id = fetch_session_end(call->env->fetch_sessions, &fetch->context, answers, fetch->part_count);
+    if (session_id < 0) {
+        response.error_code = (int16_t)-session_id;
+        call->faultless = false;
+    } else {
+        response.session_id = session_id;
+        if (!fill_fetch_topics(fetch, answers, &response, slices, &slice_count) ||
+            !fill_endpoints(fetch, &response))
+            goto fail;
+    }
+    partition_reader_release(&fetch->reader);
+    call_respond_slices(call, &response, slices, slice_count);
+    return;
+
+fail:
+    for (unsigned i = 0; i < slice_count; i++)
+        slices[i].release(slices[i].owner);
+    partition_reader_release(&fetch->reader);
+    call_fail(call, "a fetch needs more memory than a request may take");
+}
+
+/* The connection is gone. */
+static void cancel(struct call *call)
+{
+    struct fetch *fetch = call->state;
+
+    partition_reader_cancel(&fetch->reader);
+}
+
+static void reading_done(struct partition_reader *reader)
+{
+    struct fetch *fetch = CONTAINER_OF(reader, struct fetch, reader);
+
+    call_set_cancel(fetch->call, NULL);
+    if (reader->parked) /* for records, which is not the broker's time */
+        fetch->call->begun_us = clock_monotonic_us(fetch->call->env->clock);
+    if (!reader->cancelled) {
+        call_work(fetch->call, respond_fetch);
+        return;
+    }
+    partition_reader_release(reader);
+    call_discard(fetch->call);
+}
+
+/* ---- the request ---- */
+
+static bool add_fetch_parts(struct fetch *fetch, const struct fetch_want *wants, unsigned count)
+{
+    enum acl_operation operation = fetch->is_from_broker ? ACL_NOTHING : ACL_READ;
+    struct fetch_part *parts = arena_array(fetch->call->arena, count, sizeof *parts);
+
+    if (parts == NULL)
+        return false;
+    for (unsigned i = 0; i < count; i++) {
+        struct fetch_part *part = &parts[i];
+
+        part->fetch = fetch;
+        part->nearer = -1;
+        part->want = &wants[i];
+        part->error =
+            fetch->refused ? KAFKA_TOPIC_AUTHORIZATION_FAILED : find_partition(fetch, operation, part);
+        part->reading.offset = part->want->offset;
+        part->reading.bytes_max = part->want->bytes_max;
+        partition_reader_add(&fetch->reader, &part->reading);
+        if (fetch->last == NULL)
+            fetch->first = part;
+        else
+            fetch->last->next = part;
+        fetch->last = part;
+    }
+    fetch->part_count += count;
+    return true;
+}
+
+/* Out of memory: the answer is none, and the replica begins a new session. */
+static void add_changed(struct partition_reader *reader)
+{
+    struct fetch *fetch = CONTAINER_OF(reader, struct fetch, reader);
+    struct fetch_want *wants;
+    unsigned count;
+
+    if (fetch_session_look_on(fetch->call->env->fetch_sessions, fetch->call->arena, &fetch->context, &wants,
+                              &count) != PST_OK ||
+        (count > 0 && !add_fetch_parts(fetch, wants, count)))
+        fetch->out_of_memory = true;
+}
+
+/* Only where the operator wants consumers to read near by, and the consumer says where it is. */
+static void prepare_rack(struct fetch *fetch, const struct fetch_request *request)
+{
+    const struct call *call = fetch->call;
+
+    if (call->env->peers == NULL || fetch->replica_id >= 0 || call->version < VERSION_OF_REPLICA_CHOICE ||
+        request->rack_id.length == 0 ||
+        strcmp(call->env->options->replica_selector_class, RACK_SELECTOR) != 0)
+        return;
+    fetch->hints.image = call_image(fetch->call);
+    if (fetch->hints.image != NULL)
+        fetch->rack = request->rack_id;
+}
+
+static void prepare_reader(struct fetch *fetch, const struct fetch_request *request)
+{
+    struct call *call = fetch->call;
+    struct partition_reader *reader = &fetch->reader;
+
+    reader->loop = call->loop;
+    reader->workers = call->env->workers;
+    reader->woken = &call->env->loops[loop_index(call->loop)]->fetches_ready;
+    reader->bytes_max = smaller(request->max_bytes, OPTION_NOW(call->env->options, fetch_max_bytes));
+    if (call->throttle.client != NULL)
+        reader->bytes_max =
+            smaller(reader->bytes_max, quota_client_burst(call->throttle.client, QUOTA_FETCH));
+    reader->bytes_min = smaller(request->min_bytes, reader->bytes_max);
+    reader->wait_ms = request->max_wait_ms;
+    reader->view = fetch->replica_id >= 0                       ? VIEW_END
+                   : request->isolation_level == READ_COMMITTED ? VIEW_LAST_STABLE
+                                                                : VIEW_HIGH_WATERMARK;
+    reader->may_read = may_read;
+    reader->watch = fetch->context.watch;
+    reader->add_changed = add_changed;
+    reader->done = reading_done;
+}
+
+void api_handle_fetch(struct call *call)
+{
+    const struct fetch_request *request = call->request;
+    struct fetch *fetch = arena_alloc_zero(call->arena, sizeof *fetch);
+
+    if (fetch == NULL || fetch_session_begin(call->env->fetch_sessions, request, call->version, call->arena,
+                                             &fetch->context) != PST_OK) {
+        if (fetch != NULL)
+            watch_unref(fetch->context.watch);
+        call_fail(call, "a fetch needs more memory than a request may take");
+        return;
+    }
+    if (fetch->context.error != KAFKA_NONE) {
+        CALL_RESPONSE(fetch_response, response);
+        response.error_code = fetch->context.error;
+        call_respond(call, &response);
+        return;
+    }
+    fetch->call = call;
+    fetch->hints.call = call;
+    fetch->replica_id = fetch_replica_id(request, call->version);
+    fetch->broker_epoch = request->replica_state.replica_epoch;
+    fetch->is_from_broker =
+        (fetch->replica_id >= 0 || fetch->replica_id == REPAIR_REPLICA_ID) &&
+        call_authorize(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME) == KAFKA_NONE;
+    fetch->refused = fetch->replica_id >= 0 && !fetch->is_from_broker;
+    fetch->context.is_privileged = fetch->replica_id >= 0 && fetch->is_from_broker;
+    if (fetch->is_from_broker) { /* client quotas do not apply between brokers */
+        quota_client_unref(call->throttle.client);
+        call->throttle.client = NULL;
+    }
+    prepare_rack(fetch, request);
+    prepare_reader(fetch, request);
+    if (!add_fetch_parts(fetch, fetch->context.wants, fetch->context.want_count)) {
+        partition_reader_release(&fetch->reader);
+        call_fail(call, "a fetch needs more memory than a request may take");
+        return;
+    }
+    call->state = fetch;
+    call_set_cancel(call, cancel);
+    partition_reader_start(&fetch->reader);
+}

@@ -1,0 +1,250 @@
+/* ListOffsets: ends answer at once on the loop, searches by time run on a worker. */
+#include "broker/request/call.h"
+#include "broker/request/error_map.h"
+#include "broker/request/handlers.h"
+#include "common/repeated.h"
+#include "protocol/error_codes.h"
+#include "protocol/offset_times.h"
+
+#include "msg/list_offsets.h"
+
+#define READ_COMMITTED 1
+#define CONSUMER       (-1) /* as a replica's id */
+#define DEBUGGER       (-2)
+
+struct special {
+    int64_t timestamp;
+    int16_t version_min;
+};
+
+static const struct special specials[] = {
+    {TIME_LATEST, 0},         {TIME_EARLIEST, 0},      {TIME_MAX_TIMESTAMP, 7},
+    {TIME_EARLIEST_LOCAL, 8}, {TIME_LATEST_TIERED, 9}, {TIME_EARLIEST_PENDING, 11},
+};
+
+static bool is_served(int64_t timestamp, int16_t version)
+{
+    if (timestamp >= 0)
+        return true;
+    for (size_t i = 0; i < sizeof specials / sizeof specials[0]; i++) {
+        if (specials[i].timestamp == timestamp)
+            return version >= specials[i].version_min;
+    }
+    return false;
+}
+
+static bool needs_disk(const struct list_offsets_request *request)
+{
+    for (int32_t i = 0; i < request->topics_count; i++) {
+        for (int32_t k = 0; k < request->topics[i].partitions_count; k++) {
+            int64_t timestamp = request->topics[i].partitions[k].timestamp;
+
+            if (timestamp >= 0 || timestamp == TIME_MAX_TIMESTAMP)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* What the asker may see, and whether it may not be known yet.  A new leader learns only from its followers
+ * how far the last one had come: until then "latest" would go back. */
+struct horizon {
+    int64_t end_offset;
+    bool is_uncertain;
+};
+
+static struct horizon find_horizon(const struct log_offsets *offsets, bool is_certain,
+                                   const struct list_offsets_request *request)
+{
+    if (request->replica_id != CONSUMER)
+        return (struct horizon){.end_offset = offsets->end};
+    return (struct horizon){.end_offset = request->isolation_level == READ_COMMITTED
+                                              ? offsets->last_stable
+                                              : offsets->high_watermark,
+                            .is_uncertain = !is_certain};
+}
+
+static int16_t search(struct log *log, int64_t timestamp, const struct horizon *horizon,
+                      struct list_offsets_response_partition_response *ret)
+{
+    enum pst_status status;
+
+    if (timestamp == TIME_MAX_TIMESTAMP) {
+        status = log_find_max_time(log, &ret->offset, &ret->timestamp, &ret->leader_epoch);
+        if (status == PST_OK &&
+            ret->offset >= horizon->end_offset) /* one the consumer may not see yet hides the others */
+            status = PST_NOT_FOUND;
+    } else {
+        status = log_find_time(log, timestamp, horizon->end_offset, &ret->offset, &ret->timestamp,
+                               &ret->leader_epoch);
+    }
+    if (status != PST_NOT_FOUND)
+        return error_of_status(status);
+    if (horizon->is_uncertain)
+        return KAFKA_OFFSET_NOT_AVAILABLE;
+    ret->offset = -1;
+    ret->timestamp = -1;
+    ret->leader_epoch = -1;
+    return KAFKA_NONE;
+}
+
+static int16_t find_offset(struct partition *partition, struct log *log, int64_t timestamp,
+                           const struct list_offsets_request *request,
+                           struct list_offsets_response_partition_response *ret)
+{
+    struct log_offsets offsets;
+    bool is_certain = partition_leader_offsets(partition, log, &offsets);
+    struct horizon horizon = find_horizon(&offsets, is_certain, request);
+
+    switch (timestamp) {
+    case TIME_LATEST:
+        if (horizon.is_uncertain)
+            return KAFKA_OFFSET_NOT_AVAILABLE;
+        ret->offset = horizon.end_offset;
+        return KAFKA_NONE;
+    case TIME_EARLIEST:
+    case TIME_EARLIEST_LOCAL:
+        ret->offset = offsets.start;
+        if (offsets.start < offsets.end) /* else it is where the present leader begins */
+            ret->leader_epoch = log_start_epoch(log);
+        return KAFKA_NONE;
+    case TIME_LATEST_TIERED:
+    case TIME_EARLIEST_PENDING:
+        ret->offset = -1; /* nothing is tiered */
+        ret->leader_epoch = -1;
+        return KAFKA_NONE;
+    default:
+        return search(log, timestamp, &horizon, ret);
+    }
+}
+
+static int16_t visit(struct partition *partition, int64_t timestamp,
+                     const struct list_offsets_request *request,
+                     struct list_offsets_response_partition_response *ret)
+{
+    unsigned visit;
+    struct log *log = partition_enter(partition, &visit);
+    int16_t error;
+
+    if (log == NULL)
+        return KAFKA_KAFKA_STORAGE_ERROR;
+    ret->leader_epoch = partition_leader_epoch(partition);
+    error = find_offset(partition, log, timestamp, request, ret);
+    partition_leave(partition, visit);
+    return error;
+}
+
+/* Version 0 returns a list of offsets, newest first, from which a consumer can start.  Kafka 3 lists segment
+ * boundaries.  This list has the exact offset, and then the start of the log if the client wants more. */
+static int16_t list_old_style(struct call *call, struct partition *partition,
+                              const struct list_offsets_request_partition *want,
+                              struct list_offsets_response_partition_response *ret)
+{
+    int64_t *offsets = arena_array(call->arena, 2, sizeof *offsets);
+    int16_t error = KAFKA_NONE;
+
+    if (offsets == NULL)
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    if (ret->offset < 0) /* no record is as new as the timestamp */
+        error = visit(partition, TIME_LATEST, call->request, ret);
+    offsets[0] = ret->offset;
+    if (error == KAFKA_NONE)
+        error = visit(partition, TIME_EARLIEST, call->request, ret);
+    offsets[1] = ret->offset;
+    if (error != KAFKA_NONE || want->max_num_offsets <= 0)
+        return error;
+    ret->old_style_offsets = offsets;
+    ret->old_style_offsets_count = want->max_num_offsets > 1 && offsets[1] < offsets[0] ? 2 : 1;
+    return KAFKA_NONE;
+}
+
+static void answer_partition_offset(struct call *call, const struct list_offsets_request *request,
+                                    const struct list_offsets_request_topic *topic, int32_t index,
+                                    bool repeated, struct list_offsets_response_partition_response *ret)
+{
+    const struct list_offsets_request_partition *want = &topic->partitions[index];
+    struct partition *partition;
+
+    message_init(&list_offsets_response_partition_response_schema, ret);
+    ret->partition_index = want->partition_index;
+    if (repeated) {
+        ret->error_code = KAFKA_INVALID_REQUEST;
+        return;
+    }
+    if (!is_served(want->timestamp, call->version)) {
+        ret->error_code = KAFKA_UNSUPPORTED_VERSION;
+        return;
+    }
+    ret->error_code = call_partition(call, ACL_DESCRIBE, topic->name, want->partition_index, &partition);
+    if (ret->error_code != KAFKA_NONE)
+        return;
+    ret->error_code = partition_check_leader(partition, want->current_leader_epoch);
+    if (ret->error_code == KAFKA_NOT_LEADER_OR_FOLLOWER && request->replica_id == DEBUGGER)
+        ret->error_code = KAFKA_NONE;
+    if (ret->error_code == KAFKA_NONE)
+        ret->error_code = visit(partition, want->timestamp, request, ret);
+    if (ret->error_code == KAFKA_NONE && call->version == 0)
+        ret->error_code = list_old_style(call, partition, want, ret);
+    if (ret->error_code == KAFKA_OFFSET_NOT_AVAILABLE && call->version < 5) /* older clients do not know it */
+        ret->error_code = KAFKA_LEADER_NOT_AVAILABLE;
+    if (ret->error_code != KAFKA_NONE || call->version == 0) {
+        ret->offset = -1;
+        ret->timestamp = -1;
+    }
+    if (ret->error_code != KAFKA_NONE || call->version < 4) /* not carried before version 4 */
+        ret->leader_epoch = -1;
+    partition_unref(partition);
+}
+
+/* A partition asked for twice is answered once, with an error. */
+static bool answer_topic(struct call *call, const struct list_offsets_request_topic *topic,
+                         struct list_offsets_response_topic_response *ret)
+{
+    size_t count = (size_t)topic->partitions_count;
+    struct str *keys = arena_array(call->arena, count, sizeof *keys);
+    const struct repeated *repeated;
+
+    ret->name = topic->name;
+    ret->partitions = arena_array(call->arena, count, sizeof *ret->partitions);
+    if (keys == NULL || ret->partitions == NULL)
+        return false;
+    for (size_t i = 0; i < count; i++)
+        keys[i] = str_of_bytes(&topic->partitions[i].partition_index, sizeof(int32_t));
+    repeated = repeated_find(call->arena, keys, (uint32_t)count);
+    if (repeated == NULL)
+        return false;
+    for (uint32_t i = 0; i < count; i++) {
+        if (repeated[i].first == i)
+            answer_partition_offset(call, call->request, topic, (int32_t)i, repeated[i].count > 1,
+                                    &ret->partitions[ret->partitions_count++]);
+    }
+    return true;
+}
+
+static void respond_offsets(struct call *call)
+{
+    const struct list_offsets_request *request = call->request;
+
+    CALL_RESPONSE(list_offsets_response, response);
+    response.topics = arena_array(call->arena, (size_t)request->topics_count, sizeof *response.topics);
+    if (response.topics == NULL)
+        goto fail;
+    response.topics_count = request->topics_count;
+    for (int32_t i = 0; i < request->topics_count; i++) {
+        if (!answer_topic(call, &request->topics[i], &response.topics[i]))
+            goto fail;
+    }
+    call_respond(call, &response);
+    return;
+
+fail:
+    call_fail(call, "out of memory");
+}
+
+void api_handle_list_offsets(struct call *call)
+{
+    if (needs_disk(call->request))
+        call_on_worker(call, respond_offsets);
+    else
+        respond_offsets(call);
+}

@@ -1,0 +1,392 @@
+/* Produce: record batches into partitions' logs, answered in the durability the client asked for.
+ *
+ * The request is decoded in the read buffer; batches are appended before that is used again, together with
+ * others that came with them (produce_round.c).  What outlives it copies what it needs: answers that wait for
+ * other replicas or the disk, batches whose append may block (the topic wants another codec, or the log's
+ * file is closed), which a worker appends while the connection's next request waits, those that open a
+ * transaction (produce_txn.c), and those whose partition is on its way to another log directory. */
+#include "broker/api/data/produce.h"
+#include "broker/api/data/produce_outcome.h"
+#include "broker/api/data/produce_round.h"
+#include "broker/api/data/produce_txn.h"
+#include "broker/request/call.h"
+#include "broker/request/handlers.h"
+#include "broker/request/request_errors.h"
+#include "broker/request/session.h"
+#include "common/bug.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+#include "protocol/record_batch.h"
+
+#include <stdlib.h>
+
+#define ACKS_ALL (-1)
+
+struct produce_promise {
+    struct partition_promise promise;
+    struct produce *produce;
+    partition_produce_response *response;
+    struct partition *partition;
+};
+
+/* What belongs to the request, not to the log: exactly one batch of magic 2, no zstd below version 7. */
+static int16_t check_produce_records(const struct wire_records *records, int16_t version)
+{
+    struct record_batch_info info;
+    enum pst_status status;
+
+    if (records->at == NULL || records->length == 0)
+        return KAFKA_INVALID_RECORD;
+    status = record_batch_read_header(records->at, records->length, &info);
+    if (status == PST_UNSUPPORTED) /* an old magic, or one that never was */
+        return info.magic < RECORD_BATCH_MAGIC ? KAFKA_INVALID_RECORD : KAFKA_CORRUPT_MESSAGE;
+    if (status == PST_CORRUPT)
+        return KAFKA_CORRUPT_MESSAGE;
+    if (status == PST_TRUNCATED || info.size_bytes != records->length)
+        return KAFKA_INVALID_RECORD; /* no whole batch, or more than one */
+    if ((info.attributes & RECORD_BATCH_CODEC_MASK) == COMPRESS_ZSTD && version < 7)
+        return KAFKA_UNSUPPORTED_COMPRESSION_TYPE;
+    return KAFKA_NONE;
+}
+
+static int16_t check_partition(const struct call *call, const struct partition *partition, int16_t acks)
+{
+    if (partition->internal && !str_equal_text(call->client_id, "__admin_client"))
+        return KAFKA_INVALID_TOPIC_EXCEPTION;
+    return partition_check_write(partition, acks == ACKS_ALL);
+}
+
+void produce_set_error(partition_produce_response *response, int16_t error)
+{
+    response->error_code = error;
+    response->base_offset = -1;
+    response->log_append_time_ms = -1;
+    response->log_start_offset = -1;
+}
+
+static void finish_produce(struct call *call);
+
+/* Thread: a worker, or the loop when nothing had to be waited for. */
+static void promise_ended(struct partition_promise *ended, int16_t error)
+{
+    struct produce_promise *promise = CONTAINER_OF(ended, struct produce_promise, promise);
+    struct produce *produce = promise->produce;
+
+    if (error != KAFKA_NONE)
+        produce_set_error(promise->response, error);
+    partition_unref(promise->partition);
+    if (atomic_fetch_sub(&produce->promises_open, 1) == 1)
+        call_on_loop(produce->call, finish_produce);
+}
+
+/* Takes over the reference to the partition. */
+static bool await_safety(struct produce *produce, struct partition *partition,
+                         const struct partition_promise *wanted, partition_produce_response *response)
+{
+    const struct clock *clock = produce->call->env->clock;
+    struct produce_promise *promise = arena_alloc_zero(produce->call->arena, sizeof *promise);
+
+    if (promise == NULL)
+        return false;
+    *promise = (struct produce_promise){
+        .promise = *wanted, .produce = produce, .response = response, .partition = partition};
+    promise->promise.deadline_us = clock_monotonic_us(clock) + (int64_t)produce->timeout_ms * 1000;
+    promise->promise.done = promise_ended;
+    atomic_fetch_add(&produce->promises_open, 1);
+    partition_wait_safe(partition, &promise->promise);
+    return true;
+}
+
+/* One batch has been through the log: fills its response, and waits until it is as safe as was asked for.
+ * Takes over the reference to the partition. */
+static void settle_produced(struct produce *produce, struct partition *partition,
+                            const struct log_append *append, partition_produce_response *response)
+{
+    struct partition_promise wanted = partition_promise_of(append);
+
+    wanted.replicated &= produce->acks == ACKS_ALL;
+    produce_set_outcome(produce->call->arena, partition, append, response);
+    free(append->bad);
+    if (response->error_code == KAFKA_NONE && produce->acks != 0 && partition_promise_is_open(&wanted)) {
+        if (await_safety(produce, partition, &wanted, response))
+            return;
+        produce_set_error(response, KAFKA_UNKNOWN_SERVER_ERROR);
+    }
+    partition_unref(partition);
+}
+
+/* Keeps the batch for another thread.  Takes over the reference to the partition. */
+static void append_later(struct produce *produce, struct produce_delayed **list, struct partition *partition,
+                         const struct log_append *append, partition_produce_response *response)
+{
+    struct arena *arena = produce->call->arena;
+    struct produce_delayed *delayed = arena_alloc(arena, sizeof *delayed);
+    uint8_t *copy = arena_alloc(arena, append->size_bytes);
+
+    if (delayed == NULL || copy == NULL) { /* clients try again */
+        produce_set_error(response, KAFKA_NOT_ENOUGH_REPLICAS);
+        partition_unref(partition);
+        return;
+    }
+    memcpy(copy, append->bytes, append->size_bytes);
+    *delayed = (struct produce_delayed){.next = *list,
+                                        .append = *append,
+                                        .response = response,
+                                        .partition = partition,
+                                        .topic_id = partition->topic_id,
+                                        .index = partition->index};
+    delayed->append.bytes = copy;
+    *list = delayed;
+}
+
+void produce_append_delayed(struct produce *produce, struct produce_delayed *first)
+{
+    struct produce_delayed *next;
+
+    for (struct produce_delayed *d = first; d != NULL; d = next) {
+        next = d->next;
+        partition_append_blocking(d->partition, &d->append);
+        if (d->append.outcome == APPEND_MOVING) {
+            d->next = produce->moving;
+            produce->moving = d;
+            continue;
+        }
+        settle_produced(produce, d->partition, &d->append, d->response);
+    }
+}
+
+/* Thread: a worker.  The call is its alone: nothing of the connection overtakes it. */
+static void append_delayed(struct call *call)
+{
+    struct produce *produce = call->state;
+    struct produce_delayed *first = produce->delayed;
+
+    produce->delayed = NULL;
+    produce_append_delayed(produce, first);
+    produce_go_on(produce);
+}
+
+static void append_moved(struct call *call)
+{
+    struct produce *produce = call->state;
+
+    produce->delayed = produce->moving;
+    produce->moving = NULL;
+    produce_go_on(produce);
+}
+
+static void wait_for_move(struct call *call)
+{
+    const struct produce *produce = call->state;
+
+    call_after_move(call, partition_ref(produce->moving->partition), append_moved);
+}
+
+void produce_go_on(struct produce *produce)
+{
+    if (produce->unverified != NULL)
+        produce_verify_txn(produce);
+    else if (produce->delayed != NULL)
+        call_on_worker(produce->call, append_delayed);
+    else if (produce->moving != NULL)
+        call_on_loop(produce->call, wait_for_move);
+    else if (atomic_fetch_sub(&produce->promises_open, 1) == 1)
+        call_on_loop(produce->call, finish_produce);
+}
+
+void produce_take_outcome(struct produce *produce, struct partition *partition,
+                          const struct log_append *append, partition_produce_response *response)
+{
+    if (append->outcome == APPEND_BLOCKS)
+        append_later(produce, &produce->delayed, partition, append, response);
+    else if (append->outcome == APPEND_MOVING)
+        append_later(produce, &produce->moving, partition, append, response);
+    else
+        settle_produced(produce, partition, append, response);
+}
+
+static void append_partition(struct produce *produce, struct str topic,
+                             const struct produce_request_partition_produce_data *data,
+                             partition_produce_response *response)
+{
+    const struct call *call = produce->call;
+    struct log_append append = {
+        .origin = APPEND_FROM_CLIENT,
+        .leader_epoch = PARTITION_ANY_EPOCH,
+        .bytes = (uint8_t *)(uintptr_t)data->records.at, /* API_IN_PLACE: the read buffer is ours to patch */
+        .size_bytes = (uint32_t)data->records.length,
+    };
+    struct partition *partition = NULL;
+    bool asks = false;
+    int16_t error = call_partition(call, ACL_WRITE, topic, data->index, &partition);
+
+    if (error != KAFKA_NONE) {
+        produce_set_error(response, error);
+        return;
+    }
+    error = check_produce_records(&data->records, call->version);
+    if (error == KAFKA_NONE)
+        error = check_partition(call, partition, produce->acks);
+    if (error == KAFKA_NONE)
+        error = produce_check_txn(call, partition, &append, &asks);
+    if (error != KAFKA_NONE) {
+        produce_set_error(response, error);
+        partition_unref(partition);
+    } else if (asks) {
+        append_later(produce, &produce->unverified, partition, &append, response);
+    } else {
+        produce_round_add(call_api_loop(call), produce, partition, &append, response);
+    }
+}
+
+/* `refusal`: what is wrong with the whole request. */
+static bool append_topic(struct produce *produce, const struct produce_request_topic_produce_data *data,
+                         int16_t refusal, struct produce_response_topic_produce_response *response)
+{
+    struct arena *arena = produce->call->arena;
+
+    response->name = data->name;
+    response->partition_responses =
+        arena_array(arena, (size_t)data->partition_data_count, sizeof *response->partition_responses);
+    if (response->partition_responses == NULL)
+        return false;
+    response->partition_responses_count = data->partition_data_count;
+    for (int32_t i = 0; i < data->partition_data_count; i++) {
+        partition_produce_response *part = &response->partition_responses[i];
+
+        message_init(&produce_response_partition_produce_response_schema, part);
+        part->index = data->partition_data[i].index;
+        if (refusal == KAFKA_NONE)
+            append_partition(produce, data->name, &data->partition_data[i], part);
+        else
+            produce_set_error(part, refusal);
+    }
+    return true;
+}
+
+static bool keep_name(struct arena *arena, struct str *text)
+{
+    if (str_is_null(*text))
+        return true;
+    text->at = arena_str_dup(arena, *text);
+    if (text->at == NULL)
+        *text = str_null();
+    return text->at != NULL;
+}
+
+static bool keep_names(struct produce *produce)
+{
+    struct arena *arena = produce->call->arena;
+
+    if (!keep_name(arena, &produce->txn_id))
+        return false;
+    for (int32_t i = 0; i < produce->response.responses_count; i++)
+        if (!keep_name(arena, &produce->response.responses[i].name))
+            return false;
+    return true;
+}
+
+static bool has_error(const struct produce_response *response)
+{
+    for (int32_t i = 0; i < response->responses_count; i++)
+        for (int32_t k = 0; k < response->responses[i].partition_responses_count; k++)
+            if (response->responses[i].partition_responses[k].error_code != KAFKA_NONE)
+                return true;
+    return false;
+}
+
+static void finish_produce(struct call *call)
+{
+    struct produce *produce = call->state;
+    struct produce *next = produce->next;
+
+    call->faultless = !has_error(&produce->response);
+    if (call->throttle.client != NULL)
+        throttle_use(&call->throttle, QUOTA_PRODUCE, (int64_t)call->request_bytes);
+    if (produce->acks != 0) {
+        if (!call->faultless)
+            produce_name_leaders(call, &produce->response);
+        call_respond(call, &produce->response);
+    } else if (produce->failed || !call->faultless) {
+        request_errors_note(API_PRODUCE, &produce_response_schema, call->version, &produce->response);
+        call_fail(call,
+                  "a produce request without acknowledgement failed; closing tells the client to refresh");
+    } else {
+        call_end_silently(call);
+    }
+    if (next != NULL)
+        produce_go_on(next);
+}
+
+static struct produce *produce_begin(struct call *call, const struct produce_request *request)
+{
+    struct produce *produce = arena_alloc_zero(call->arena, sizeof *produce);
+
+    if (produce == NULL)
+        return NULL;
+    message_init(&produce_response_schema, &produce->response);
+    produce->call = call;
+    produce->acks = request->acks;
+    produce->timeout_ms = request->timeout_ms > 0 ? request->timeout_ms : 0;
+    atomic_init(&produce->promises_open, 1);
+    produce->response.responses =
+        arena_array(call->arena, (size_t)request->topic_data_count, sizeof *produce->response.responses);
+    if (produce->response.responses == NULL)
+        return NULL;
+    produce->response.responses_count = request->topic_data_count;
+    return produce;
+}
+
+static bool is_delayed(const struct produce *produce)
+{
+    return produce->unverified != NULL || produce->delayed != NULL || produce->moving != NULL;
+}
+
+void produce_end_all(struct produce *first)
+{
+    struct produce *delayed = NULL;
+    struct produce **end = &delayed;
+    struct produce *next;
+
+    for (struct produce *produce = first; produce != NULL; produce = next) {
+        next = produce->next;
+        produce->next = NULL;
+        if ((atomic_load(&produce->promises_open) > 1 || is_delayed(produce)) && !keep_names(produce)) {
+            /* Out of memory with work under way: that ends before the call does. */
+            produce->failed = true;
+            produce->acks = 0;
+        }
+        if (is_delayed(produce)) {
+            call_set_exclusive(produce->call);
+            *end = produce;
+            end = &produce->next;
+        } else if (atomic_fetch_sub(&produce->promises_open, 1) == 1) {
+            finish_produce(produce->call);
+        }
+    }
+    if (delayed != NULL)
+        produce_go_on(delayed);
+}
+
+void api_handle_produce(struct call *call)
+{
+    const struct produce_request *request = call->request;
+    struct produce *produce = produce_begin(call, request);
+    int16_t refusal = produce_check_txns(call, request);
+
+    if (refusal == KAFKA_NONE && (request->acks < ACKS_ALL || request->acks > 1))
+        refusal = KAFKA_INVALID_REQUIRED_ACKS;
+    if (produce == NULL || !produce_round_join(call_api_loop(call), produce)) {
+        call_fail(call, "out of memory");
+        return;
+    }
+    call->state = produce;
+    produce->txn_id = request->transactional_id;
+    for (int32_t i = 0; i < request->topic_data_count; i++) {
+        if (!append_topic(produce, &request->topic_data[i], refusal, &produce->response.responses[i])) {
+            produce->failed = true;
+            produce->acks = 0; /* the answer would lie: close instead */
+            break;
+        }
+    }
+}

@@ -1,0 +1,94 @@
+#include "broker/api/data/produce_round.h"
+
+#include "broker/request/session.h"
+
+#include <stdlib.h>
+
+#define GROUPS_MAX  8u  /* partitions whose batches are waiting */
+#define BATCHES_MAX 16u /* of one partition: what the log appends under one lock */
+
+struct group {
+    struct partition *partition; /* each batch has a reference */
+    unsigned count;
+    struct log_append appends[BATCHES_MAX];
+    struct produce *from[BATCHES_MAX];
+    partition_produce_response *responses[BATCHES_MAX];
+};
+
+struct produce_round {
+    struct produce *first;
+    struct produce *last;
+    bool put_off; /* some batch is kept for later: none after it may overtake it */
+    struct group groups[GROUPS_MAX];
+};
+
+bool produce_round_join(struct api_loop *api_loop, struct produce *produce)
+{
+    struct produce_round *round = api_loop->produces;
+
+    if (round == NULL)
+        round = api_loop->produces = calloc(1, sizeof *round);
+    if (round == NULL)
+        return false;
+    if (round->first == NULL)
+        round->first = produce;
+    else
+        round->last->next = produce;
+    round->last = produce;
+    return true;
+}
+
+static void append_group(struct produce_round *round, struct group *group)
+{
+    unsigned count = group->count;
+
+    if (count == 0)
+        return;
+    group->count = 0;
+    if (!round->put_off)
+        partition_append(group->partition, group->appends, count);
+    for (unsigned i = 0; i < count; i++) {
+        struct log_append *append = &group->appends[i];
+
+        if (round->put_off)
+            append->outcome = APPEND_BLOCKS;
+        produce_take_outcome(group->from[i], group->partition, append, group->responses[i]);
+    }
+    round->put_off |= group->appends[count - 1].outcome == APPEND_BLOCKS ||
+                      group->appends[count - 1].outcome == APPEND_MOVING;
+}
+
+void produce_round_add(struct api_loop *api_loop, struct produce *produce, struct partition *partition,
+                       const struct log_append *append, partition_produce_response *response)
+{
+    struct produce_round *round = api_loop->produces;
+    struct group *group = &round->groups[(unsigned)partition->index % GROUPS_MAX];
+
+    if (group->partition != partition || group->count == BATCHES_MAX)
+        append_group(round, group);
+    group->partition = partition;
+    group->appends[group->count] = *append;
+    group->from[group->count] = produce;
+    group->responses[group->count++] = response;
+}
+
+static void append_all(struct call *any)
+{
+    struct produce_round *round = call_api_loop(any)->produces;
+    struct produce *first;
+
+    for (unsigned i = 0; i < GROUPS_MAX; i++)
+        append_group(round, &round->groups[i]);
+    first = round->first;
+    round->first = NULL;
+    round->put_off = false;
+    produce_end_all(first);
+}
+
+void produce_round_end(struct api_loop *api_loop)
+{
+    const struct produce_round *round = api_loop->produces;
+
+    if (round != NULL && round->first != NULL)
+        call_work(round->first->call, append_all); /* a round is one connection's */
+}

@@ -1,0 +1,236 @@
+#include "broker/api/data/produce_txn.h"
+
+#include "broker/options/options.h"
+#include "broker/partition/registry.h"
+#include "broker/txn/txn_ask.h"
+#include "protocol/error_codes.h"
+#include "protocol/record_batch.h"
+
+#define VERSION_OF_ABORTABLE 11 /* from here on clients know TRANSACTION_ABORTABLE */
+#define VERSION_OF_ADDING    12 /* ... and leave adding partitions to us (transaction.version 2) */
+
+static bool has_txn_batch(const void *bytes, size_t length, struct record_batch_info *ret)
+{
+    return bytes != NULL && record_batch_read_header(bytes, length, ret) == PST_OK &&
+           (ret->attributes & RECORD_BATCH_TRANSACTIONAL) != 0;
+}
+
+static bool may_write_txn(const struct call *call, struct str txn_id)
+{
+    return !str_is_null(txn_id) && call_authorize(call, ACL_WRITE, ACL_TXN_ID, txn_id) == KAFKA_NONE;
+}
+
+int16_t produce_check_txns(const struct call *call, const struct produce_request *request)
+{
+    struct record_batch_info batch;
+    struct record_batch_info first;
+    bool found = false;
+
+    for (int32_t i = 0; i < request->topic_data_count; i++) {
+        const struct produce_request_topic_produce_data *topic = &request->topic_data[i];
+
+        for (int32_t k = 0; k < topic->partition_data_count; k++) {
+            const struct wire_records *records = &topic->partition_data[k].records;
+
+            if (!has_txn_batch(records->at, records->length, &batch))
+                continue;
+            if (!found && !may_write_txn(call, request->transactional_id))
+                return KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+            if (found &&
+                (batch.producer_id != first.producer_id || batch.producer_epoch != first.producer_epoch))
+                return KAFKA_INVALID_PRODUCER_ID_MAPPING;
+            first = batch;
+            found = true;
+        }
+    }
+    return KAFKA_NONE;
+}
+
+int16_t produce_check_txn(const struct call *call, struct partition *partition, struct log_append *append,
+                          bool *ret_asks)
+{
+    struct record_batch_info batch;
+    enum log_txn_state state;
+    struct log *log;
+    unsigned visit;
+
+    *ret_asks = false;
+    if (!has_txn_batch(append->bytes, append->size_bytes, &batch))
+        return KAFKA_NONE;
+    append->txn_verified = call->version < VERSION_OF_ADDING &&
+                           !OPTION_NOW(call->env->options, transaction_partition_verification_enable);
+    append->txn_version = call->version < VERSION_OF_ADDING ? 0 : TXN_VERSION_EPOCHS;
+    /* The guard counts markers in this leader's log.  After a truncation the same count could mean others. */
+    append->leader_epoch = partition_leader_epoch(partition);
+    log = partition_enter(partition, &visit);
+    if (log == NULL)
+        return KAFKA_KAFKA_STORAGE_ERROR;
+    if (call->version < VERSION_OF_ADDING &&
+        call->env->peers != NULL) /* the answer may come after a marker */
+        append->txn_guard = log_txn_guard(log, batch.producer_id);
+    state = log_txn_of(log, batch.producer_id, batch.producer_epoch);
+    partition_leave(partition, visit);
+    switch (state) {
+    case LOG_TXN_OPEN: /* a marker may still be faster: then the log refuses what is not verified */
+        break;
+    case LOG_TXN_NONE:
+        *ret_asks = !append->txn_verified;
+        break;
+    case LOG_TXN_FENCED:
+        return KAFKA_INVALID_PRODUCER_EPOCH;
+    }
+    return KAFKA_NONE;
+}
+
+/* ---- the way to the coordinator and back ---- */
+
+struct verification {
+    struct txn_question question;
+    struct produce *produce;
+};
+
+/* In words the client knows, and such that it tries again when that can help: true then. */
+static bool refuse_unverified(const struct call *call, int16_t error, partition_produce_response *response)
+{
+    bool again = error == KAFKA_NETWORK_EXCEPTION || error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
+                 error == KAFKA_COORDINATOR_NOT_AVAILABLE || error == KAFKA_NOT_COORDINATOR ||
+                 (error == KAFKA_CONCURRENT_TRANSACTIONS && call->version < VERSION_OF_ADDING);
+
+    if (error == KAFKA_TRANSACTION_ABORTABLE && call->version < VERSION_OF_ABORTABLE)
+        error = KAFKA_INVALID_TXN_STATE;
+    if (error == KAFKA_PRODUCER_FENCED)
+        error = KAFKA_INVALID_PRODUCER_EPOCH;
+    produce_set_error(response, again ? KAFKA_NOT_ENOUGH_REPLICAS : error);
+    if (again)
+        response->error_message = str_of(arena_printf(
+            call->arena,
+            "Unable to verify the partition has been added to the transaction. Underlying error: %s",
+            kafka_error_name(error)));
+    else if (error == KAFKA_INVALID_TXN_STATE)
+        response->error_message = STR_LITERAL("Partition was not added to the transaction");
+    return again || error == KAFKA_CONCURRENT_TRANSACTIONS;
+}
+
+/* Whoever deletes a partition waits for all references: nobody may keep one while another broker is asked. */
+static void let_partitions_go(struct produce_delayed *first)
+{
+    for (struct produce_delayed *d = first; d != NULL; d = d->next) {
+        partition_unref(d->partition);
+        d->partition = NULL;
+    }
+}
+
+/* Those of the same producer after it must not be taken first. */
+static void await(struct partition *partition, const struct log_append *append)
+{
+    unsigned visit;
+    struct log *log = partition_enter(partition, &visit);
+
+    if (log == NULL)
+        return;
+    log_await(log, append);
+    partition_leave(partition, visit);
+}
+
+/* Leaves out what was refused.  Returns the others, which may be appended. */
+static struct produce_delayed *take_verified(struct produce *produce,
+                                             const struct txn_partitions_wanted *wanted, int16_t error)
+{
+    struct produce_delayed *good = NULL;
+    struct produce_delayed *next;
+    uint32_t at = 0;
+
+    for (struct produce_delayed *d = produce->unverified; d != NULL; d = next, at++) {
+        int16_t own = error != KAFKA_NONE ? error : wanted->partitions[at].error;
+
+        next = d->next;
+        if (registry_find_by_id(produce->call->env->registry, &d->topic_id, d->index, &d->partition) !=
+            PST_OK) { /* deleted, or moved away */
+            produce_set_error(d->response, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+            continue;
+        }
+        if (own == KAFKA_NONE) {
+            d->append.txn_verified = true;
+            d->next = good;
+            good = d;
+        } else {
+            if (refuse_unverified(produce->call, own, d->response))
+                await(d->partition, &d->append);
+            partition_unref(d->partition);
+        }
+    }
+    produce->unverified = NULL;
+    return good;
+}
+
+/* Thread: the coordinator's; the loop when there is none; the peers' when it is elsewhere, and then a worker
+ * has to append. */
+static void produce_verified(struct txn_question *question, int16_t error)
+{
+    struct produce *produce = CONTAINER_OF(question, struct verification, question)->produce;
+    struct produce_delayed *good = take_verified(produce, &question->wanted, error);
+    struct produce_delayed **end = &good;
+
+    if (question->is_remote) {
+        while (*end != NULL)
+            end = &(*end)->next;
+        *end = produce->delayed;
+        produce->delayed = good;
+    } else {
+        produce_append_delayed(produce, good);
+    }
+    produce_go_on(produce);
+}
+
+static struct verification *verification_new(struct produce *produce)
+{
+    struct arena *arena = produce->call->arena;
+    struct verification *verification = arena_alloc_zero(arena, sizeof *verification);
+    const char *txn_id = arena_str_dup(arena, produce->txn_id);
+    struct txn_partitions_wanted *wanted;
+    struct record_batch_info batch;
+    uint32_t count = 0;
+
+    for (const struct produce_delayed *d = produce->unverified; d != NULL; d = d->next)
+        count++;
+    if (verification == NULL || txn_id == NULL ||
+        !has_txn_batch(produce->unverified->append.bytes, produce->unverified->append.size_bytes, &batch))
+        return NULL;
+    wanted = &verification->question.wanted;
+    wanted->partitions = arena_array(arena, count, sizeof *wanted->partitions);
+    if (wanted->partitions == NULL)
+        return NULL;
+    for (const struct produce_delayed *d = produce->unverified; d != NULL; d = d->next) {
+        struct str topic = partition_topic(d->partition);
+
+        topic.at = arena_str_dup(arena, topic);
+        if (topic.at == NULL)
+            return NULL;
+        wanted->partitions[wanted->count++] = (struct txn_named_partition){.topic = topic, .index = d->index};
+    }
+    wanted->producer_id = batch.producer_id;
+    wanted->producer_epoch = batch.producer_epoch;
+    wanted->txn_id = str_of_bytes(txn_id, produce->txn_id.length);
+    wanted->verify_only = produce->call->version < VERSION_OF_ADDING;
+    wanted->version = wanted->verify_only ? 0 : TXN_VERSION_EPOCHS;
+    verification->produce = produce;
+    verification->question.answered = produce_verified;
+    return verification;
+}
+
+void produce_verify_txn(struct produce *produce)
+{
+    struct verification *verification = verification_new(produce);
+
+    if (verification == NULL) { /* the answer would have to say why, and there is no memory for that */
+        for (struct produce_delayed *d = produce->unverified; d != NULL; d = d->next)
+            partition_unref(d->partition);
+        produce->unverified = NULL;
+        produce->failed = true;
+        produce->acks = 0;
+        produce_go_on(produce);
+        return;
+    }
+    let_partitions_go(produce->unverified);
+    txn_ask(produce->call->env->txn_desk, &verification->question);
+}

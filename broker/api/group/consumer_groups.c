@@ -1,0 +1,123 @@
+/* ConsumerGroupHeartbeat, ConsumerGroupDescribe: groups with the consumer protocol (KIP-848). */
+#include "broker/group/consumer/consumer.h"
+#include "broker/request/call_access.h"
+#include "broker/request/coordinator_call.h"
+#include "broker/request/handlers.h"
+#include "protocol/error_codes.h"
+
+#include "msg/consumer_group_describe.h"
+#include "msg/consumer_group_heartbeat.h"
+
+static void refuse_consumer_heartbeat(struct call *call, int16_t error)
+{
+    CALL_RESPONSE(consumer_group_heartbeat_response, response);
+    response.error_code = error;
+    call_respond(call, &response);
+}
+
+/* The names a member subscribes to; what a pattern matches is left out where it is matched. */
+static int16_t authorize_subscription(const struct call *call)
+{
+    const struct consumer_group_heartbeat_request *request = call->request;
+    int16_t error = KAFKA_NONE;
+
+    for (int32_t i = 0; i < request->subscribed_topic_names_count && error == KAFKA_NONE; i++)
+        error = call_authorize(call, ACL_DESCRIBE, ACL_TOPIC, request->subscribed_topic_names[i]);
+    return error;
+}
+
+void api_handle_consumer_group_heartbeat(struct call *call)
+{
+    const struct consumer_group_heartbeat_request *request = call->request;
+    int16_t error = authorize_subscription(call);
+
+    if (error == KAFKA_NONE)
+        group_call(call, request->group_id, consumer_heartbeat, refuse_consumer_heartbeat);
+    else
+        refuse_consumer_heartbeat(call, call_first_error(call, request->group_id, error));
+}
+
+/* ---- ConsumerGroupDescribe ---- */
+
+typedef struct consumer_group_describe_response_described_group described_group;
+
+static void consumer_describe_prepare(struct call_series *series)
+{
+    const struct consumer_group_describe_request *request = series->call->request;
+
+    series->request.run = consumer_describe;
+    series->request.body = &request->group_ids[series->index];
+    series->id = request->group_ids[series->index];
+}
+
+static void consumer_describe_refused(struct call_series *series, int16_t error)
+{
+    const struct consumer_group_describe_request *request = series->call->request;
+    described_group *group = &((described_group *)series->response)[series->index];
+
+    message_init(&consumer_group_describe_response_described_group_schema, group);
+    group->group_id = request->group_ids[series->index];
+    group->error_code = error;
+    if (error == KAFKA_GROUP_AUTHORIZATION_FAILED)
+        return;
+    if (group->group_id.length == 0)
+        group->error_code = KAFKA_INVALID_GROUP_ID;
+    group->error_message = str_of(kafka_error_text(group->error_code));
+}
+
+/* Whether the caller may know of all topics of the assignment. */
+static bool may_see_assignment(const struct call *call,
+                               const struct consumer_group_describe_response_assignment *assignment)
+{
+    for (int32_t i = 0; i < assignment->topic_partitions_count; i++)
+        if (!call_may(call, ACL_DESCRIBE, ACL_TOPIC, assignment->topic_partitions[i].topic_name))
+            return false;
+    return true;
+}
+
+static bool may_see_members(const struct call *call, const described_group *group)
+{
+    for (int32_t i = 0; i < group->members_count && call->env->authorizer != NULL; i++)
+        if (!may_see_assignment(call, &group->members[i].assignment) ||
+            !may_see_assignment(call, &group->members[i].target_assignment))
+            return false;
+    return true;
+}
+
+static void consumer_describe_answered(struct call_series *series, const void *response)
+{
+    const struct consumer_group_describe_request *request = series->call->request;
+    described_group *group = &((described_group *)series->response)[series->index];
+
+    if (!call_series_keep(series, &consumer_group_describe_response_described_group_schema,
+                          series->call->version, response, group))
+        consumer_describe_refused(series, KAFKA_UNKNOWN_SERVER_ERROR);
+    else if (!may_see_members(series->call, group))
+        consumer_describe_refused(series, KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    else if (request->include_authorized_operations && group->error_code == KAFKA_NONE)
+        group->authorized_operations = call_operations(series->call, ACL_GROUP, group->group_id);
+}
+
+static void describe_end(struct call_series *series)
+{
+    CALL_RESPONSE(consumer_group_describe_response, response);
+    response.groups = series->response;
+    response.groups_count = series->count;
+    call_respond(series->call, &response);
+}
+
+static const struct call_series_kind describe_series = {.prepare = consumer_describe_prepare,
+                                                        .answered = consumer_describe_answered,
+                                                        .refused = consumer_describe_refused,
+                                                        .end = describe_end};
+
+void api_handle_consumer_group_describe(struct call *call)
+{
+    const struct consumer_group_describe_request *request = call->request;
+    described_group *groups = arena_array(call->arena, (size_t)request->group_ids_count, sizeof *groups);
+
+    if (groups == NULL)
+        call_fail(call, "out of memory");
+    else
+        group_series_begin(call, &describe_series, request->group_ids_count, groups);
+}

@@ -1,0 +1,231 @@
+/* FindCoordinator: who leads the partition that keeps the state of a group or transactional id.  The first
+ * request for one creates the topic. */
+#include "broker/coordinator/coordinator.h"
+#include "broker/group/core/table.h"
+#include "broker/options/options.h"
+#include "broker/request/api_metadata.h"
+#include "broker/request/handlers.h"
+#include "broker/txn/table.h"
+#include "common/os/logger.h"
+#include "protocol/error_codes.h"
+
+#include "msg/find_coordinator.h"
+
+#include <string.h>
+
+#define KEY_GROUP       0
+#define KEY_TRANSACTION 1
+
+static const struct metadata_topic *topic_of_type(const struct metadata_image *image, int8_t key_type)
+{
+    return metadata_topic_find(image,
+                               key_type == KEY_GROUP ? STR_LITERAL(OFFSETS_TOPIC) : STR_LITERAL(TXN_TOPIC));
+}
+
+/* Whether the caller may know who looks after the group or transactional id. */
+static int16_t authorize_key(const struct call *call, struct str key, int8_t key_type)
+{
+    if (key_type != KEY_GROUP && key_type != KEY_TRANSACTION)
+        return KAFKA_NONE;
+    return call_authorize(call, ACL_DESCRIBE, key_type == KEY_GROUP ? ACL_GROUP : ACL_TXN_ID, key);
+}
+
+/* Where the coordinator is reached; NULL, and why not. */
+static const struct metadata_endpoint *find_endpoint(const struct call *call,
+                                                     const struct metadata_image *image,
+                                                     const struct metadata_topic *topic, struct str key,
+                                                     int32_t *ret_id, struct str *ret_text)
+{
+    const struct metadata_endpoint *endpoint = NULL;
+    const struct metadata_broker *broker;
+
+    if (topic == NULL) {
+        *ret_text = STR_LITERAL("The coordinator's topic could not be created.");
+        return NULL;
+    }
+    *ret_id = metadata_is_alone(call->env->metadata)
+                  ? call->env->node_id
+                  : topic->partitions[coordinator_partition_among(key, topic->partition_count)]->leader;
+    broker = metadata_broker_find(image, *ret_id);
+    if (broker == NULL || broker->fenced)
+        *ret_text = STR_LITERAL("The coordinator's partition has no leader at the moment.");
+    else if ((endpoint = call_endpoint(call, broker)) == NULL)
+        *ret_text = STR_LITERAL("The coordinator does not advertise the listener you have come in by.");
+    return endpoint;
+}
+
+static void fill_coordinator(struct call *call, const struct metadata_image *image, struct str key,
+                             int8_t key_type, struct find_coordinator_response_coordinator *ret)
+{
+    const struct metadata_endpoint *endpoint;
+    int16_t refusal = authorize_key(call, key, key_type);
+    int32_t id;
+
+    message_init(&find_coordinator_response_coordinator_schema, ret);
+    ret->key = key;
+    ret->node_id = -1;
+    ret->port = -1;
+    if (refusal != KAFKA_NONE) {
+        ret->error_code = refusal;
+        ret->error_message = call->version < 4 ? str_of(kafka_error_text(refusal)) : STR_LITERAL("");
+        return;
+    }
+    if (key_type != KEY_GROUP && key_type != KEY_TRANSACTION) {
+        ret->error_code = KAFKA_INVALID_REQUEST;
+        ret->error_message = STR_LITERAL("Only group and transaction coordinators can be found.");
+        return;
+    }
+    endpoint = find_endpoint(call, image, topic_of_type(image, key_type), key, &id, &ret->error_message);
+    if (endpoint == NULL) {
+        ret->error_code = KAFKA_COORDINATOR_NOT_AVAILABLE;
+        return;
+    }
+    ret->node_id = id;
+    ret->host = endpoint->host;
+    ret->port = endpoint->port;
+    ret->error_message = call->version < 4 ? STR_LITERAL("NONE") : STR_LITERAL("");
+}
+
+static void respond_coordinators(struct call *call)
+{
+    const struct find_coordinator_request *request = call->request;
+    const struct metadata_image *image = call_image(call);
+    struct find_coordinator_response_coordinator one;
+
+    CALL_RESPONSE(find_coordinator_response, response);
+    if (image == NULL)
+        goto fail;
+    if (call->version < 4) {
+        fill_coordinator(call, image, request->key, request->key_type, &one);
+        response.error_code = one.error_code;
+        response.error_message = one.error_message;
+        response.node_id = one.node_id;
+        response.host = one.host;
+        response.port = one.port;
+    } else {
+        response.coordinators =
+            arena_array(call->arena, (size_t)request->coordinator_keys_count, sizeof *response.coordinators);
+        if (response.coordinators == NULL)
+            goto fail;
+        response.coordinators_count = request->coordinator_keys_count;
+        for (int32_t i = 0; i < request->coordinator_keys_count; i++)
+            fill_coordinator(call, image, request->coordinator_keys[i], request->key_type,
+                             &response.coordinators[i]);
+    }
+    call_respond(call, &response);
+    return;
+
+fail:
+    call_fail(call, "out of memory");
+}
+
+#define CONFIGS_MAX 5
+
+struct creation {
+    struct metadata_intent intent;
+    struct call *call;
+    struct metadata_new_topic topic;
+    struct metadata_config configs[CONFIGS_MAX];
+};
+
+/* Another request may have created the topic meanwhile, which is no error; nor are too few brokers: clients
+ * ask again. */
+static void answer_created_coordinator(struct metadata_intent *intent)
+{
+    const struct creation *creation = CONTAINER_OF(intent, struct creation, intent);
+    int16_t error = intent->error != KAFKA_NONE ? intent->error : creation->topic.error;
+    const char *text = intent->error != KAFKA_NONE ? intent->error_text : creation->topic.error_text;
+
+    if (error != KAFKA_NONE && error != KAFKA_TOPIC_ALREADY_EXISTS)
+        LOG_WARN("coordinator.topic", "topic=%.*s error=%s reason=\"%s\"", STR_FORMAT(creation->topic.name),
+                 kafka_error_name(error), text == NULL ? kafka_error_text(error) : text);
+    respond_coordinators(creation->call);
+}
+
+/* Thread: control.  The first of the configs is set here. */
+static void create_topic(struct call *call, struct str name, int64_t partition_count,
+                         int64_t replication_factor, int64_t segment_bytes,
+                         const struct metadata_config *configs, unsigned config_count)
+{
+    const char *segment = arena_printf(call->arena, "%lld", (long long)segment_bytes);
+    struct creation *creation = arena_alloc_zero(call->arena, sizeof *creation);
+
+    if (segment == NULL || creation == NULL) {
+        call_fail(call, "out of memory");
+        return;
+    }
+    creation->intent.done = answer_created_coordinator;
+    creation->call = call;
+    memcpy(creation->configs, configs, config_count * sizeof *configs);
+    creation->configs[0] = (struct metadata_config){STR_LITERAL("segment.bytes"), str_of(segment)};
+    creation->topic = (struct metadata_new_topic){
+        .name = name,
+        .partition_count = (int32_t)partition_count,
+        .replication_factor = metadata_is_alone(call->env->metadata) ? 1 : (int16_t)replication_factor,
+        .configs = creation->configs,
+        .config_count = (int32_t)config_count};
+    metadata_create_topics(call->env->metadata, &creation->topic, 1, false, call->arena, &creation->intent);
+}
+
+static void create_offsets_topic(struct call *call)
+{
+    const struct broker_options *options = call->env->options;
+    struct metadata_config configs[] = {
+        {str_null(), str_null()},
+        {STR_LITERAL("cleanup.policy"), STR_LITERAL("compact")},
+        {STR_LITERAL("compression.type"), STR_LITERAL("producer")},
+    };
+
+    create_topic(call, STR_LITERAL(OFFSETS_TOPIC), options->offsets_topic_num_partitions,
+                 options->offsets_topic_replication_factor, options->offsets_topic_segment_bytes, configs,
+                 sizeof configs / sizeof configs[0]);
+}
+
+static void create_txn_topic(struct call *call)
+{
+    const struct broker_options *options = call->env->options;
+    int64_t min_isr = metadata_is_alone(call->env->metadata) ? 1 : options->transaction_state_log_min_isr;
+    const char *min_in_sync = arena_printf(call->arena, "%lld", (long long)min_isr);
+    struct metadata_config configs[CONFIGS_MAX] = {
+        {str_null(), str_null()},
+        {STR_LITERAL("cleanup.policy"), STR_LITERAL("compact")},
+        {STR_LITERAL("compression.type"), STR_LITERAL("uncompressed")},
+        {STR_LITERAL("min.insync.replicas"), min_in_sync == NULL ? STR_LITERAL("1") : str_of(min_in_sync)},
+        {STR_LITERAL("unclean.leader.election.enable"), STR_LITERAL("false")},
+    };
+
+    create_topic(call, STR_LITERAL(TXN_TOPIC), options->transaction_state_log_num_partitions,
+                 options->transaction_state_log_replication_factor,
+                 options->transaction_state_log_segment_bytes, configs, sizeof configs / sizeof configs[0]);
+}
+
+/* Whether a coordinator is asked for that has no topic yet, by somebody who may know of it.  The image
+ * has the topic while its logs are still being made; whoever asks then waits on the control thread, too. */
+static bool needs_topic(struct call *call)
+{
+    const struct find_coordinator_request *request = call->request;
+    const struct metadata_image *image = call_image(call);
+    int8_t key_type = request->key_type;
+    bool is_allowed;
+
+    if ((key_type != KEY_GROUP && key_type != KEY_TRANSACTION) || image == NULL)
+        return false;
+    if (topic_of_type(image, key_type) != NULL &&
+        coordinator_partition_count(key_type == KEY_GROUP ? call->env->groups : call->env->txns) > 0)
+        return false;
+    is_allowed = call->version < 4 && authorize_key(call, request->key, key_type) == KAFKA_NONE;
+    for (int32_t i = 0; i < request->coordinator_keys_count && !is_allowed; i++)
+        is_allowed = authorize_key(call, request->coordinator_keys[i], key_type) == KAFKA_NONE;
+    return is_allowed;
+}
+
+void api_handle_find_coordinator(struct call *call)
+{
+    const struct find_coordinator_request *request = call->request;
+    int8_t key_type = request->key_type;
+
+    if (needs_topic(call))
+        call_on_control(call, key_type == KEY_GROUP ? create_offsets_topic : create_txn_topic);
+    else
+        respond_coordinators(call);
+}

@@ -1,0 +1,213 @@
+/* DescribeGroups, ListGroups, DeleteGroups: groups as administrators see them.  Each asks several shards. */
+#include "broker/group/group_requests.h"
+#include "broker/request/call_access.h"
+#include "broker/request/coordinator_call.h"
+#include "broker/request/handlers.h"
+#include "broker/security/audit.h"
+#include "common/repeated.h"
+#include "protocol/error_codes.h"
+
+#include "msg/delete_groups.h"
+#include "msg/describe_groups.h"
+#include "msg/list_groups.h"
+
+/* ---- DescribeGroups ---- */
+
+typedef struct describe_groups_response_described_group described_group;
+
+static void describe_groups_prepare(struct call_series *series)
+{
+    const struct describe_groups_request *request = series->call->request;
+
+    series->request.run = group_describe;
+    series->request.body = &request->groups[series->index];
+    series->id = request->groups[series->index];
+}
+
+static void describe_groups_refused(struct call_series *series, int16_t error)
+{
+    const struct describe_groups_request *request = series->call->request;
+    struct describe_groups_response *response = series->response;
+    described_group *group = &response->groups[series->index];
+
+    message_init(&describe_groups_response_described_group_schema, group);
+    group->error_code = error;
+    group->group_id = request->groups[series->index];
+}
+
+static void describe_groups_answered(struct call_series *series, const void *answer)
+{
+    const struct describe_groups_request *request = series->call->request;
+    struct describe_groups_response *response = series->response;
+    described_group *group = &response->groups[series->index];
+
+    if (!call_series_keep(series, &describe_groups_response_described_group_schema, series->call->version,
+                          answer, group))
+        describe_groups_refused(series, KAFKA_UNKNOWN_SERVER_ERROR);
+    else if (request->include_authorized_operations && group->error_code == KAFKA_NONE)
+        group->authorized_operations = call_operations(series->call, ACL_GROUP, group->group_id);
+}
+
+static void respond_groups(struct call_series *series)
+{
+    call_respond(series->call, series->response);
+}
+
+void api_handle_describe_groups(struct call *call)
+{
+    static const struct call_series_kind kind = {.prepare = describe_groups_prepare,
+                                                 .answered = describe_groups_answered,
+                                                 .refused = describe_groups_refused,
+                                                 .end = respond_groups};
+    const struct describe_groups_request *request = call->request;
+    struct describe_groups_response *response = arena_alloc(call->arena, sizeof *response);
+
+    if (response != NULL) {
+        message_init(&describe_groups_response_schema, response);
+        response->groups = arena_array(call->arena, (size_t)request->groups_count, sizeof *response->groups);
+        response->groups_count = request->groups_count;
+    }
+    if (response == NULL || response->groups == NULL)
+        call_fail(call, "out of memory");
+    else
+        group_series_begin(call, &kind, request->groups_count, response);
+}
+
+/* ---- DeleteGroups ---- */
+
+static void delete_prepare(struct call_series *series)
+{
+    const struct delete_groups_request *request = series->call->request;
+    struct delete_groups_response *response = series->response;
+
+    response->results[series->index].group_id = request->groups_names[series->index];
+    series->request.run = group_delete;
+    series->request.body = &request->groups_names[series->index];
+    series->id = request->groups_names[series->index];
+}
+
+static void delete_refused(struct call_series *series, int16_t error)
+{
+    struct delete_groups_response *response = series->response;
+
+    response->results[series->index].error_code = error;
+}
+
+static void delete_end(struct call_series *series)
+{
+    const struct delete_groups_response *response = series->response;
+    struct audit_text group;
+
+    for (int32_t i = 0; i < response->results_count; i++)
+        if (response->results[i].error_code == KAFKA_NONE)
+            audit_change(series->call->principal, "group.deleted", "group=\"%s\"",
+                         audit_escape(response->results[i].group_id, &group));
+    call_respond(series->call, response);
+}
+
+/* A group named twice is deleted, and answered, once.  False: out of memory. */
+static bool take_out_repeated(struct call *call)
+{
+    struct delete_groups_request *request = call->request;
+    const struct repeated *repeated =
+        repeated_find(call->arena, request->groups_names, (uint32_t)request->groups_names_count);
+    int32_t kept = 0;
+
+    for (int32_t i = 0; i < request->groups_names_count && repeated != NULL; i++)
+        if (repeated[i].first == (uint32_t)i)
+            request->groups_names[kept++] = request->groups_names[i];
+    request->groups_names_count = kept;
+    return repeated != NULL;
+}
+
+void api_handle_delete_groups(struct call *call)
+{
+    static const struct call_series_kind kind = {
+        .prepare = delete_prepare, .refused = delete_refused, .end = delete_end};
+    const struct delete_groups_request *request = call->request;
+    struct delete_groups_response *response =
+        take_out_repeated(call) ? arena_alloc(call->arena, sizeof *response) : NULL;
+
+    if (response != NULL) {
+        message_init(&delete_groups_response_schema, response);
+        response->results =
+            arena_array(call->arena, (size_t)request->groups_names_count, sizeof *response->results);
+        response->results_count = request->groups_names_count;
+    }
+    if (response == NULL || response->results == NULL)
+        call_fail(call, "out of memory");
+    else
+        group_series_begin(call, &kind, request->groups_names_count, response);
+}
+
+/* ---- ListGroups: every partition, then all in one list ---- */
+
+struct listing {
+    struct list_groups_response *parts; /* by index */
+    int16_t error;
+};
+
+static void list_groups_prepare(struct call_series *series)
+{
+    series->request.run = group_list;
+    series->partition = series->index;
+}
+
+static void list_groups_refused(struct call_series *series, int16_t error)
+{
+    struct listing *listing = series->response;
+
+    if (error != KAFKA_NOT_COORDINATOR) /* others answer for their groups */
+        listing->error = error;
+}
+
+static void list_groups_answered(struct call_series *series, const void *answer)
+{
+    struct listing *listing = series->response;
+
+    if (!call_series_keep(series, &list_groups_response_schema, 5, answer, &listing->parts[series->index]))
+        listing->error = KAFKA_UNKNOWN_SERVER_ERROR;
+}
+
+static void list_groups_end(struct call_series *series)
+{
+    struct listing *listing = series->response;
+    struct call *call = series->call;
+    enum acl_operation operation = call_operation(call);
+    size_t count = 0;
+
+    CALL_RESPONSE(list_groups_response, response);
+    response.error_code = listing->error;
+    for (int32_t i = 0; i < series->count && listing->error == KAFKA_NONE; i++)
+        count += (size_t)listing->parts[i].groups_count;
+    response.groups = arena_array(call->arena, count, sizeof *response.groups);
+    if (response.groups == NULL) {
+        call_fail(call, "out of memory");
+        return;
+    }
+    for (int32_t i = 0; i < series->count && listing->error == KAFKA_NONE; i++) {
+        const struct list_groups_response *part = &listing->parts[i];
+
+        for (int32_t k = 0; k < part->groups_count; k++)
+            if (call_may(call, operation, ACL_GROUP, part->groups[k].group_id))
+                response.groups[response.groups_count++] = part->groups[k];
+    }
+    call_respond(call, &response);
+}
+
+void api_handle_list_groups(struct call *call)
+{
+    static const struct call_series_kind kind = {.prepare = list_groups_prepare,
+                                                 .answered = list_groups_answered,
+                                                 .refused = list_groups_refused,
+                                                 .end = list_groups_end};
+    int32_t partitions = coordinator_partition_count(call->env->groups);
+    struct listing *listing = arena_alloc_zero(call->arena, sizeof *listing);
+
+    if (listing != NULL)
+        listing->parts = arena_array(call->arena, (size_t)partitions, sizeof *listing->parts);
+    if (listing == NULL || listing->parts == NULL)
+        call_fail(call, "out of memory");
+    else
+        group_series_begin(call, &kind, partitions, listing);
+}

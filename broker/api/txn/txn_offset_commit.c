@@ -1,0 +1,304 @@
+/* TxnOffsetCommit: offsets of a group that a transaction decides about.
+ *
+ * First the transaction coordinator says whether the group's partition is in the transaction, or puts it
+ * there; one in this process passes the commit on to the group coordinator on its own thread, so that it
+ * arrives before the transaction's marker. */
+#include "broker/group/core/offset_requests.h"
+#include "broker/group/core/table.h"
+#include "broker/log/log.h"
+#include "broker/options/options.h"
+#include "broker/partition/registry.h"
+#include "broker/request/api_metadata.h"
+#include "broker/request/call_access.h"
+#include "broker/request/coordinator_call.h"
+#include "broker/request/handlers.h"
+#include "broker/request/refusals.h"
+#include "broker/txn/txn_ask.h"
+#include "protocol/error_codes.h"
+
+#include "msg/offset_commit.h"
+#include "msg/txn_offset_commit.h"
+
+#define VERSION_OF_LOADING   2 /* clients before fall over COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296) */
+#define VERSION_OF_ABORTABLE 4
+#define VERSION_OF_ADDING    5 /* from here on clients leave adding the partition to us */
+
+typedef struct txn_offset_commit_response_topic topic_result;
+
+struct txn_commit {
+    struct txn_question question; /* to the coordinator of the transaction */
+    struct shard_request request; /* then to the group's */
+    struct call *call;
+    int32_t partition; /* of the group */
+    int32_t allowed;   /* topics that the caller may read, in front of the others */
+    struct txn_named_partition named;
+    struct offset_commit_request commit;
+    struct offset_commit_in_txn in_txn;
+    uint32_t txn_guard;
+};
+
+/* ---- answers ---- */
+
+/* An answer with `error` at every partition; those that do not exist, or not for the caller, say so.  Topics
+ * without partitions are left out, as Kafka does. */
+static bool fill_response(const struct txn_commit *commit, int16_t error,
+                          struct txn_offset_commit_response *ret)
+{
+    struct call *call = commit->call;
+    const struct txn_offset_commit_request *request = call->request;
+    const struct metadata_image *image = call_image(call);
+
+    message_init(&txn_offset_commit_response_schema, ret);
+    ret->topics = arena_array(call->arena, (size_t)request->topics_count, sizeof *ret->topics);
+    if (ret->topics == NULL || image == NULL)
+        return false;
+    for (int32_t i = 0; i < request->topics_count; i++) {
+        int32_t count = request->topics[i].partitions_count;
+        topic_result *topic = &ret->topics[ret->topics_count];
+
+        if (count == 0)
+            continue;
+        ret->topics_count++;
+        topic->name = request->topics[i].name;
+        topic->partitions = arena_array(call->arena, (size_t)count, sizeof *topic->partitions);
+        if (topic->partitions == NULL)
+            return false;
+        topic->partitions_count = count;
+        for (int32_t k = 0; k < count; k++) {
+            int32_t index = request->topics[i].partitions[k].partition_index;
+
+            topic->partitions[k].partition_index = index;
+            if (i >= commit->allowed)
+                topic->partitions[k].error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+            else if (metadata_has_partition(image, topic->name, index))
+                topic->partitions[k].error_code = error;
+            else
+                topic->partitions[k].error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+        }
+    }
+    return true;
+}
+
+static void refuse_txn_commit(const struct txn_commit *commit, int16_t error)
+{
+    struct call *call = commit->call;
+    struct txn_offset_commit_response response;
+
+    if (error == KAFKA_PRODUCER_FENCED)
+        error = KAFKA_INVALID_PRODUCER_EPOCH;
+    if (error == KAFKA_STALE_MEMBER_EPOCH)
+        error = KAFKA_ILLEGAL_GENERATION;
+    if (error == KAFKA_NETWORK_EXCEPTION) /* so that they need not look for the coordinator */
+        error = KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
+    if (error == KAFKA_TRANSACTION_ABORTABLE && call->version < VERSION_OF_ABORTABLE)
+        error = KAFKA_INVALID_TXN_STATE;
+    if (error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS && call->version < VERSION_OF_LOADING)
+        error = KAFKA_COORDINATOR_NOT_AVAILABLE;
+    if (fill_response(commit, error, &response))
+        call_respond(call, &response);
+    else
+        call_fail(call, "out of memory");
+}
+
+/* ---- the group's side ---- */
+
+static void committed(struct shard_request *request, const void *answer)
+{
+    const struct offset_commit_response *from = answer;
+    const struct txn_commit *commit = CONTAINER_OF(request, struct txn_commit, request);
+    struct txn_offset_commit_response response;
+    int32_t at = 0;
+
+    if (!fill_response(commit, KAFKA_NONE, &response))
+        return; /* without an answer the connection closes */
+    for (int32_t i = 0; i < from->topics_count; i++) {
+        for (int32_t k = 0; k < from->topics[i].partitions_count; k++)
+            response.topics[at].partitions[k].error_code = from->topics[i].partitions[k].error_code;
+        at += from->topics[i].partitions_count > 0;
+    }
+    call_prepare(commit->call, &response);
+}
+
+static void commit_sent(struct shard_request *request, int16_t error)
+{
+    const struct txn_commit *commit = CONTAINER_OF(request, struct txn_commit, request);
+
+    if (error == KAFKA_NONE)
+        call_respond_prepared(commit->call);
+    else
+        refuse_txn_commit(commit, error);
+}
+
+/* The request as the group coordinator knows it, without what the caller may not read. */
+static bool translate(struct txn_commit *commit)
+{
+    struct call *call = commit->call;
+    const struct txn_offset_commit_request *from = call->request;
+    struct offset_commit_request *to = &commit->commit;
+
+    message_init(&offset_commit_request_schema, to);
+    to->group_id = from->group_id;
+    to->generation_id_or_member_epoch = from->generation_id;
+    to->member_id = from->member_id;
+    to->group_instance_id = from->group_instance_id;
+    to->topics = arena_array(call->arena, (size_t)commit->allowed, sizeof *to->topics);
+    if (to->topics == NULL)
+        return false;
+    to->topics_count = commit->allowed;
+    for (int32_t i = 0; i < commit->allowed; i++) {
+        int32_t count = from->topics[i].partitions_count;
+
+        to->topics[i].name = from->topics[i].name;
+        to->topics[i].partitions = arena_array(call->arena, (size_t)count, sizeof *to->topics[i].partitions);
+        if (to->topics[i].partitions == NULL)
+            return false;
+        to->topics[i].partitions_count = count;
+        for (int32_t k = 0; k < count; k++) {
+            to->topics[i].partitions[k].partition_index = from->topics[i].partitions[k].partition_index;
+            to->topics[i].partitions[k].committed_offset = from->topics[i].partitions[k].committed_offset;
+            to->topics[i].partitions[k].committed_leader_epoch =
+                from->topics[i].partitions[k].committed_leader_epoch;
+            to->topics[i].partitions[k].committed_metadata = from->topics[i].partitions[k].committed_metadata;
+        }
+    }
+    return true;
+}
+
+static void commit_txn_offsets(struct txn_commit *commit)
+{
+    struct call *call = commit->call;
+    int16_t error;
+
+    commit->in_txn = (struct offset_commit_in_txn){.commit = &commit->commit,
+                                                   .producer_id = commit->question.wanted.producer_id,
+                                                   .producer_epoch = commit->question.wanted.producer_epoch,
+                                                   .txn_guard = commit->txn_guard};
+    commit->request = (struct shard_request){.run = offset_commit_in_txn,
+                                             .body = &commit->in_txn,
+                                             .version = call->version,
+                                             .arena = call->arena,
+                                             .answered = committed,
+                                             .sent = commit_sent};
+    error = coordinator_submit(call->env->groups, commit->partition, &commit->request);
+    if (error != KAFKA_NONE)
+        refuse_txn_commit(commit, error);
+}
+
+/* ---- the transaction's side ---- */
+
+/* Thread: the transaction coordinator's, or the peers'. */
+static void commit_verified(struct txn_question *question, int16_t error)
+{
+    struct txn_commit *commit = CONTAINER_OF(question, struct txn_commit, question);
+
+    if (error == KAFKA_NONE)
+        error = commit->named.error;
+    if (error == KAFKA_NONE)
+        commit_txn_offsets(commit);
+    else
+        refuse_txn_commit(commit, error);
+}
+
+/* Where the coordinator may be elsewhere, a marker can overtake its answer.  True: the transaction has
+ * offsets in this partition already, and nobody need be asked. */
+static bool begin_guard(struct txn_commit *commit)
+{
+    const struct txn_offset_commit_request *request = commit->call->request;
+    struct partition *partition;
+    bool is_open = false;
+    struct log *log;
+    unsigned visit;
+
+    if (commit->call->env->peers == NULL ||
+        registry_find(commit->call->env->registry, STR_LITERAL(OFFSETS_TOPIC), commit->partition,
+                      &partition) != PST_OK)
+        return false;
+    log = partition_enter(partition, &visit);
+    if (log != NULL) {
+        commit->txn_guard = log_txn_guard(log, request->producer_id);
+        is_open = log_txn_of(log, request->producer_id, request->producer_epoch) == LOG_TXN_OPEN;
+        partition_leave(partition, visit);
+    }
+    partition_unref(partition);
+    return is_open;
+}
+
+static void verify_commit(struct txn_commit *commit)
+{
+    struct call *call = commit->call;
+    const struct txn_offset_commit_request *request = call->request;
+
+    commit->named =
+        (struct txn_named_partition){.topic = STR_LITERAL(OFFSETS_TOPIC), .index = commit->partition};
+    commit->question.answered = commit_verified;
+    commit->question.wanted =
+        (struct txn_partitions_wanted){.txn_id = request->transactional_id,
+                                       .producer_id = request->producer_id,
+                                       .producer_epoch = request->producer_epoch,
+                                       .verify_only = call->version < VERSION_OF_ADDING,
+                                       .version = call->version < VERSION_OF_ADDING ? 0 : TXN_VERSION_EPOCHS,
+                                       .partitions = &commit->named,
+                                       .count = 1};
+    if (commit->question.wanted.verify_only &&
+        !OPTION_NOW(call->env->options, transaction_partition_verification_enable)) {
+        commit_txn_offsets(commit);
+        return;
+    }
+    if (begin_guard(commit)) {
+        commit_txn_offsets(commit);
+        return;
+    }
+    txn_ask(call->env->txn_desk, &commit->question);
+}
+
+static bool has_some_partition(const struct txn_commit *commit, const struct metadata_image *image)
+{
+    const struct txn_offset_commit_request *request = commit->call->request;
+
+    for (int32_t i = 0; i < commit->allowed; i++)
+        for (int32_t k = 0; k < request->topics[i].partitions_count; k++)
+            if (metadata_has_partition(image, request->topics[i].name,
+                                       request->topics[i].partitions[k].partition_index))
+                return true;
+    return false;
+}
+
+static int16_t authorize_txn_commit(const struct call *call)
+{
+    const struct txn_offset_commit_request *request = call->request;
+    int16_t error = call_authorize(call, ACL_WRITE, ACL_TXN_ID, request->transactional_id);
+
+    return error != KAFKA_NONE ? error : call_authorize(call, ACL_READ, ACL_GROUP, request->group_id);
+}
+
+void api_handle_txn_offset_commit(struct call *call)
+{
+    const struct txn_offset_commit_request *request = call->request;
+    const struct metadata_image *image = call_image(call);
+    struct txn_commit *commit = arena_alloc_zero(call->arena, sizeof *commit);
+    int16_t refusal;
+
+    if (commit == NULL || image == NULL) {
+        call_fail(call, "out of memory");
+        return;
+    }
+    commit->call = call;
+    refusal = authorize_txn_commit(call);
+    if (refusal != KAFKA_NONE) {
+        refuse_request(call, refusal);
+        return;
+    }
+    commit->allowed =
+        call_sort_topics(call, ACL_READ, request->topics, request->topics_count, sizeof *request->topics);
+    commit->partition = coordinator_partition_of(call->env->groups, request->group_id);
+    if (!has_some_partition(commit, image))
+        refuse_txn_commit(commit, KAFKA_NONE);
+    else if (request->group_id.length == 0)
+        refuse_txn_commit(commit, KAFKA_INVALID_GROUP_ID);
+    else if (commit->partition < 0)
+        refuse_txn_commit(commit, KAFKA_COORDINATOR_NOT_AVAILABLE);
+    else if (!translate(commit))
+        call_fail(call, "out of memory");
+    else
+        verify_commit(commit);
+}

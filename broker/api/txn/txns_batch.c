@@ -1,0 +1,172 @@
+/* AddPartitionsToTxn from version 4 on: leaders of partitions ask about many transactions at once, for
+ * clients that write to them. */
+#include "broker/api/txn/txns_batch.h"
+#include "broker/coordinator/coordinator.h"
+#include "broker/request/api_metadata.h"
+#include "broker/request/refusals.h"
+#include "broker/txn/requests.h"
+#include "protocol/error_codes.h"
+
+#include "msg/add_partitions_to_txn.h"
+
+typedef struct add_partitions_to_txn_request_transaction asked_txn;
+typedef struct add_partitions_to_txn_response_result txn_result;
+
+struct txns_batch;
+
+struct batched_txn {
+    struct shard_request request;
+    struct txn_partitions_wanted wanted;
+    struct txns_batch *batch;
+    int16_t error; /* of all its partitions */
+};
+
+struct txns_batch {
+    struct call *call;
+    struct batched_txn *txns;
+    int32_t count;
+    _Atomic unsigned open; /* last one out answers */
+};
+
+/* ---- the answer ---- */
+
+static bool fill_txn_result(struct arena *arena, const asked_txn *asked, const struct batched_txn *txn,
+                            txn_result *ret)
+{
+    const struct txn_named_partition *partition = txn->wanted.partitions;
+
+    ret->transactional_id = asked->transactional_id;
+    ret->topic_results = arena_array(arena, (size_t)asked->topics_count, sizeof *ret->topic_results);
+    if (ret->topic_results == NULL)
+        return false;
+    ret->topic_results_count = asked->topics_count;
+    for (int32_t i = 0; i < asked->topics_count; i++) {
+        struct add_partitions_to_txn_response_topic_result *topic = &ret->topic_results[i];
+        size_t count = (size_t)asked->topics[i].partitions_count;
+
+        topic->name = asked->topics[i].name;
+        topic->results_by_partition = arena_array(arena, count, sizeof *topic->results_by_partition);
+        if (topic->results_by_partition == NULL)
+            return false;
+        topic->results_by_partition_count = (int32_t)count;
+        for (size_t k = 0; k < count; k++, partition++) {
+            topic->results_by_partition[k].partition_index = partition->index;
+            topic->results_by_partition[k].partition_error_code =
+                partition->error != KAFKA_NONE ? partition->error : txn->error;
+        }
+    }
+    return true;
+}
+
+static void answer_txns_batch(const struct txns_batch *batch)
+{
+    struct call *call = batch->call;
+    const struct add_partitions_to_txn_request *request = call->request;
+
+    CALL_RESPONSE(add_partitions_to_txn_response, response);
+    response.results_by_transaction =
+        arena_array(call->arena, (size_t)batch->count, sizeof *response.results_by_transaction);
+    response.results_by_transaction_count = batch->count;
+    for (int32_t i = 0; i < batch->count; i++) {
+        if (response.results_by_transaction == NULL ||
+            !fill_txn_result(call->arena, &request->transactions[i], &batch->txns[i],
+                             &response.results_by_transaction[i])) {
+            call_fail(call, "out of memory");
+            return;
+        }
+    }
+    call_respond(call, &response);
+}
+
+static void leave_txns_batch(struct txns_batch *batch)
+{
+    if (atomic_fetch_sub(&batch->open, 1) == 1)
+        answer_txns_batch(batch);
+}
+
+/* ---- the questions ---- */
+
+static void batched_txn_sent(struct shard_request *request, int16_t error)
+{
+    struct batched_txn *txn = CONTAINER_OF(request, struct batched_txn, request);
+
+    txn->error = error;
+    leave_txns_batch(txn->batch);
+}
+
+/* One partition that does not exist keeps the others out.  False: out of memory. */
+static bool take_txn(struct call *call, const struct metadata_image *image, const asked_txn *asked,
+                     struct batched_txn *txn)
+{
+    struct txn_partitions_wanted *wanted = &txn->wanted;
+    uint32_t count = 0;
+
+    for (int32_t i = 0; i < asked->topics_count; i++)
+        count += (uint32_t)asked->topics[i].partitions_count;
+    wanted->partitions = arena_array(call->arena, count, sizeof *wanted->partitions);
+    if (wanted->partitions == NULL)
+        return false;
+    wanted->txn_id = asked->transactional_id;
+    wanted->producer_id = asked->producer_id;
+    wanted->producer_epoch = asked->producer_epoch;
+    wanted->version = TXN_VERSION_EPOCHS;
+    wanted->verify_only = asked->verify_only;
+    for (int32_t i = 0; i < asked->topics_count; i++) {
+        for (int32_t k = 0; k < asked->topics[i].partitions_count; k++) {
+            struct txn_named_partition *partition = &wanted->partitions[wanted->count++];
+
+            partition->topic = asked->topics[i].name;
+            partition->index = asked->topics[i].partitions[k];
+            if (metadata_has_partition(image, partition->topic, partition->index))
+                continue;
+            partition->error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+            txn->error = KAFKA_OPERATION_NOT_ATTEMPTED;
+        }
+    }
+    return true;
+}
+
+static void submit_txn(struct coordinator *txns, struct batched_txn *txn)
+{
+    int32_t partition = coordinator_partition_of(txns, txn->wanted.txn_id);
+    int16_t error = txn->error;
+
+    txn->request =
+        (struct shard_request){.run = txn_add_partitions, .body = &txn->wanted, .sent = batched_txn_sent};
+    if (error == KAFKA_NONE)
+        error = coordinator_submit(txns, partition, &txn->request);
+    if (error != KAFKA_NONE)
+        batched_txn_sent(&txn->request, error);
+}
+
+void add_partitions_of_txns(struct call *call)
+{
+    const struct add_partitions_to_txn_request *request = call->request;
+    const struct metadata_image *image = call_image(call);
+    struct txns_batch *batch = arena_alloc_zero(call->arena, sizeof *batch);
+    int16_t refusal = call_authorize(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
+
+    if (refusal != KAFKA_NONE) {
+        refuse_request(call, refusal);
+        return;
+    }
+    if (batch != NULL)
+        batch->txns = arena_array(call->arena, (size_t)request->transactions_count, sizeof *batch->txns);
+    if (image == NULL || batch == NULL || batch->txns == NULL)
+        goto fail;
+    batch->call = call;
+    batch->count = request->transactions_count;
+    for (int32_t i = 0; i < batch->count; i++) {
+        batch->txns[i].batch = batch;
+        if (!take_txn(call, image, &request->transactions[i], &batch->txns[i]))
+            goto fail;
+    }
+    atomic_init(&batch->open, (unsigned)batch->count + 1);
+    for (int32_t i = 0; i < batch->count; i++)
+        submit_txn(call->env->txns, &batch->txns[i]);
+    leave_txns_batch(batch);
+    return;
+
+fail:
+    call_fail(call, "out of memory");
+}

@@ -1,0 +1,10 @@
+/* AddPartitionsToTxn as brokers send it. */
+#ifndef PENSTOCK_BROKER_API_TXN_TXNS_BATCH_H
+#define PENSTOCK_BROKER_API_TXN_TXNS_BATCH_H
+
+#include "broker/request/call.h"
+
+/* Handles versions from 4 on. */
+void add_partitions_of_txns(struct call *call);
+
+#endif

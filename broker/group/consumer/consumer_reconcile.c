@@ -1,0 +1,169 @@
+/* A member on its way to its target assignment.
+ *
+ *   keep  assigned and in the target
+ *   let   assigned, not in the target: the member owns them, and stays in its epoch, until it has let them go
+ *   get   in the target and free; it gets later what other members still own */
+#include "broker/group/consumer/consumer.h"
+#include "broker/metadata/image/image.h"
+#include "protocol/error_codes.h"
+
+struct step {
+    struct partition_set keep;
+    struct partition_set let;
+    struct partition_set get;
+    bool others_have_some; /* of the target */
+};
+
+static bool step_init(struct step *step, const struct consumer_member *member, struct arena *arena)
+{
+    size_t assigned = member->assigned.count, target = member->target.count;
+
+    *step = (struct step){0};
+    step->keep.items = arena_array(arena, assigned + target, sizeof *step->keep.items);
+    step->let.items = arena_array(arena, assigned + member->revoking.count, sizeof *step->let.items);
+    step->get.items = arena_array(arena, target, sizeof *step->get.items);
+    return step->keep.items != NULL && step->let.items != NULL && step->get.items != NULL;
+}
+
+static void put_owned_partition(struct partition_set *set, const struct owned_partition *partition,
+                                int32_t epoch)
+{
+    set->items[set->count] = *partition;
+    set->items[set->count++].epoch = epoch;
+}
+
+/* The last answer is kept: sets are sorted by topic, so the next question is mostly the same. */
+struct subscription {
+    const struct shard *shard;
+    const struct consumer_member *member;
+    struct uuid topic_id;
+    bool known;
+    bool subscribed;
+};
+
+static bool is_partition_subscribed(struct subscription *s, const struct owned_partition *partition)
+{
+    if (!s->known || !uuid_equal(&s->topic_id, &partition->topic_id)) {
+        const struct metadata_topic *topic =
+            s->shard->image == NULL ? NULL : metadata_topic_find_by_id(s->shard->image, &partition->topic_id);
+
+        s->subscribed = topic != NULL && consumer_member_subscribes(s->member, metadata_topic_name(topic));
+        s->topic_id = partition->topic_id;
+        s->known = true;
+    }
+    return s->subscribed;
+}
+
+/* Compares what the member has with its target; topics it does not subscribe to count as not in it. */
+static void compare_target(const struct shard *shard, const struct consumer_member *member, struct step *step)
+{
+    const struct partition_set *assigned = &member->assigned, *target = &member->target;
+    struct subscription subscription = {.shard = shard, .member = member};
+    size_t a = 0, t = 0;
+
+    while (a < assigned->count || t < target->count) {
+        int order = a == assigned->count ? 1
+                    : t == target->count ? -1
+                                         : partition_compare(&assigned->items[a], &target->items[t]);
+        const struct owned_partition *item = order <= 0 ? &assigned->items[a] : &target->items[t];
+        bool wanted = order >= 0 && is_partition_subscribed(&subscription, item);
+
+        if (order <= 0) {
+            put_owned_partition(wanted ? &step->keep : &step->let, item, item->epoch);
+        } else if (wanted) {
+            const struct consumer_member *owner = consumer_owner(member->group->consumer, item);
+
+            if (owner == NULL || owner == member)
+                put_owned_partition(&step->get, item, member->group->consumer->assignment_epoch);
+            else
+                step->others_have_some = true;
+        }
+        a += order <= 0;
+        t += order >= 0;
+    }
+}
+
+/* Whether the member has some of these still, as far as it says. */
+static bool has_some(const struct partition_set *owned, const struct partition_set *set)
+{
+    return set->count > 0 && (owned == NULL || partition_set_touches(owned, set));
+}
+
+/* The member's new state.  True: what it is assigned has changed. */
+static bool become(struct shard *shard, struct consumer_member *member, enum consumer_state state,
+                   int32_t epoch, const struct partition_set *assigned, const struct partition_set *revoking)
+{
+    bool assigned_changed = !partition_set_equal(&member->assigned, assigned);
+
+    if (!assigned_changed && partition_set_equal(&member->revoking, revoking) && member->state == state &&
+        member->epoch == epoch && member->previous_epoch == member->epoch)
+        return false;
+    member->state = state;
+    member->previous_epoch = member->epoch;
+    member->epoch = epoch;
+    consumer_member_set_partitions(shard, member, assigned, revoking);
+    consumer_write_current(shard, member);
+    if (member->classic) /* it has a time limit for joining again instead */
+        return assigned_changed;
+    if (state == CONSUMER_UNREVOKED)
+        shard_timer_start(shard, &member->rebalance, member->rebalance_timeout_ms);
+    else
+        shard_timer_stop(shard, &member->rebalance);
+    return assigned_changed;
+}
+
+/* Towards the latest target. */
+static bool advance_member(struct shard *shard, struct consumer_member *member,
+                           const struct partition_set *owned, struct step *step)
+{
+    static const struct partition_set nothing = {NULL, 0};
+
+    compare_target(shard, member, step);
+    if (has_some(owned, &step->let))
+        return become(shard, member, CONSUMER_UNREVOKED, member->epoch, &step->keep, &step->let);
+    for (size_t i = 0; i < step->get.count; i++)
+        put_owned_partition(&step->keep, &step->get.items[i], step->get.items[i].epoch);
+    partition_set_sort(&step->keep);
+    return become(shard, member, step->others_have_some ? CONSUMER_UNRELEASED : CONSUMER_STABLE,
+                  member->group->consumer->assignment_epoch, &step->keep, &nothing);
+}
+
+/* No newer target, but topics the member has just unsubscribed from: it gives them up at once. */
+static bool revoke_unsubscribed(struct shard *shard, struct consumer_member *member,
+                                const struct partition_set *owned, struct step *step)
+{
+    struct subscription subscription = {.shard = shard, .member = member};
+
+    for (size_t i = 0; i < member->revoking.count; i++)
+        put_owned_partition(&step->let, &member->revoking.items[i], member->revoking.items[i].epoch);
+    for (size_t i = 0; i < member->assigned.count; i++) {
+        const struct owned_partition *item = &member->assigned.items[i];
+
+        put_owned_partition(is_partition_subscribed(&subscription, item) ? &step->keep : &step->let, item,
+                            item->epoch);
+    }
+    if (step->keep.count == member->assigned.count)
+        return false;
+    partition_set_sort(&step->let);
+    return has_some(owned, &step->let)
+               ? become(shard, member, CONSUMER_UNREVOKED, member->epoch, &step->keep, &step->let)
+               : become(shard, member, member->state, member->epoch, &step->keep, &member->revoking);
+}
+
+bool consumer_reconcile(struct shard *shard, struct consumer_member *member,
+                        const struct partition_set *owned, bool subscribed)
+{
+    bool behind = member->epoch != member->group->consumer->assignment_epoch;
+    bool may_advance = member->state == CONSUMER_UNREVOKED ? !has_some(owned, &member->revoking)
+                                                           : behind || member->state != CONSUMER_STABLE;
+    struct step step;
+
+    if (!may_advance && !subscribed)
+        return false;
+    if (!step_init(&step, member, shard->scratch)) {
+        shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
+        return false;
+    }
+    return may_advance ? advance_member(shard, member, owned, &step)
+                       : revoke_unsubscribed(shard, member, owned, &step);
+}

@@ -1,0 +1,469 @@
+/* The records of a consumer group, written from memory and read back into it. */
+#include "broker/group/consumer/consumer.h"
+
+#include "protocol/error_codes.h"
+
+#include "msg/consumer_group_current_member_assignment_log.h"
+#include "msg/consumer_group_member_metadata_log.h"
+#include "msg/consumer_group_metadata_log.h"
+#include "msg/consumer_group_partition_metadata_log.h"
+#include "msg/consumer_group_regular_expression_log.h"
+#include "msg/consumer_group_target_assignment_member_log.h"
+#include "msg/consumer_group_target_assignment_metadata_log.h"
+
+#include <stdlib.h>
+
+typedef struct consumer_group_current_member_assignment_value_topic_partitions current_topic;
+typedef struct consumer_group_target_assignment_member_value_topic_partition target_topic;
+
+/* Every record of ours has version 0. */
+#define WRITE(shard, type, name, key, value)                                                                 \
+    shard_write(shard, type, &name##_key_schema, key, &name##_value_schema, 0, value)
+#define WRITE_GONE(shard, type, name, key) shard_write(shard, type, &name##_key_schema, key, NULL, 0, NULL)
+
+/* ---- writing ---- */
+
+static void out_of_memory(struct shard *shard)
+{
+    shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
+}
+
+void consumer_write_group(struct shard *shard, const struct consumer_group *consumer)
+{
+    struct consumer_group_metadata_key key = {group_id(consumer->group)};
+    struct consumer_group_metadata_value value = {consumer->epoch, (int64_t)consumer->metadata_hash};
+
+    WRITE(shard, RECORD_CONSUMER_GROUP, consumer_group_metadata, &key, &value);
+}
+
+void consumer_write_assignment(struct shard *shard, const struct consumer_group *consumer)
+{
+    struct consumer_group_target_assignment_metadata_key key = {group_id(consumer->group)};
+    struct consumer_group_target_assignment_metadata_value value = {consumer->assignment_epoch,
+                                                                    consumer->assignment_ms};
+
+    WRITE(shard, RECORD_CONSUMER_TARGET, consumer_group_target_assignment_metadata, &key, &value);
+}
+
+void consumer_write_member(struct shard *shard, const struct consumer_member *member)
+{
+    struct consumer_group_member_metadata_key key = {group_id(member->group), member->id};
+    struct consumer_group_member_metadata_value_classic_member_metadata classic = {
+        .session_timeout_ms = member->session_timeout_ms, .supported_protocols_count = member->offer_count};
+    struct consumer_group_member_metadata_value value = {
+        .instance_id = member->instance_id,
+        .rack_id = member->rack_id,
+        .client_id = member->client_id,
+        .client_host = member->client_host,
+        .subscribed_topic_names = member->topics.names,
+        .subscribed_topic_names_count = (int32_t)member->topics.count,
+        .subscribed_topic_regex = member->pattern == NULL ? STR_LITERAL("") : member->pattern->text,
+        .rebalance_timeout_ms = member->rebalance_timeout_ms,
+        .server_assignor = member->assignor,
+        .classic_member_metadata = member->classic ? &classic : NULL};
+
+    classic.supported_protocols =
+        arena_array(shard->scratch, (size_t)member->offer_count, sizeof *classic.supported_protocols);
+    if (classic.supported_protocols == NULL) {
+        out_of_memory(shard);
+        return;
+    }
+    for (int32_t i = 0; i < member->offer_count; i++)
+        classic.supported_protocols[i] = (struct consumer_group_member_metadata_value_classic_protocol){
+            member->offers[i].name, member->offers[i].metadata};
+    WRITE(shard, RECORD_CONSUMER_MEMBER, consumer_group_member_metadata, &key, &value);
+}
+
+void consumer_write_target(struct shard *shard, const struct consumer_member *member)
+{
+    struct consumer_group_target_assignment_member_key key = {group_id(member->group), member->id};
+    struct consumer_group_target_assignment_member_value value = {0};
+    struct topic_partitions *topics =
+        partition_set_by_topic(&member->target, shard->scratch, &value.topic_partitions_count);
+
+    value.topic_partitions =
+        arena_array(shard->scratch, (size_t)value.topic_partitions_count, sizeof *value.topic_partitions);
+    if (topics == NULL || value.topic_partitions == NULL) {
+        out_of_memory(shard);
+        return;
+    }
+    for (int32_t i = 0; i < value.topic_partitions_count; i++)
+        value.topic_partitions[i] = (target_topic){topics[i].topic_id, topics[i].partitions, topics[i].count};
+    WRITE(shard, RECORD_CONSUMER_TARGET_MEMBER, consumer_group_target_assignment_member, &key, &value);
+}
+
+static current_topic *current_topics(struct shard *shard, const struct partition_set *set, int32_t *ret_count)
+{
+    struct topic_partitions *topics = partition_set_by_topic(set, shard->scratch, ret_count);
+    current_topic *current = arena_array(shard->scratch, (size_t)*ret_count, sizeof *current);
+
+    if (topics == NULL || current == NULL) {
+        out_of_memory(shard);
+        *ret_count = 0;
+        return NULL;
+    }
+    for (int32_t i = 0; i < *ret_count; i++)
+        current[i] = (current_topic){topics[i].topic_id, topics[i].partitions, topics[i].count,
+                                     topics[i].epochs, topics[i].count};
+    return current;
+}
+
+void consumer_write_current(struct shard *shard, const struct consumer_member *member)
+{
+    struct consumer_group_current_member_assignment_key key = {group_id(member->group), member->id};
+    struct consumer_group_current_member_assignment_value value = {.member_epoch = member->epoch,
+                                                                   .previous_member_epoch =
+                                                                       member->previous_epoch,
+                                                                   .state = (int8_t)member->state};
+
+    value.assigned_partitions = current_topics(shard, &member->assigned, &value.assigned_partitions_count);
+    value.partitions_pending_revocation =
+        current_topics(shard, &member->revoking, &value.partitions_pending_revocation_count);
+    WRITE(shard, RECORD_CONSUMER_CURRENT, consumer_group_current_member_assignment, &key, &value);
+}
+
+void consumer_write_pattern(struct shard *shard, const struct consumer_group *consumer,
+                            const struct consumer_pattern *pattern)
+{
+    struct consumer_group_regular_expression_key key = {group_id(consumer->group), pattern->text};
+    struct consumer_group_regular_expression_value value = {
+        pattern->topics.names, (int32_t)pattern->topics.count, pattern->version, pattern->resolved_ms};
+
+    WRITE(shard, RECORD_CONSUMER_REGEX, consumer_group_regular_expression, &key, &value);
+}
+
+/* ---- tombstones ---- */
+
+static void write_current_gone(struct shard *shard, const struct consumer_member *member)
+{
+    struct consumer_group_current_member_assignment_key key = {group_id(member->group), member->id};
+
+    WRITE_GONE(shard, RECORD_CONSUMER_CURRENT, consumer_group_current_member_assignment, &key);
+}
+
+static void write_target_gone(struct shard *shard, const struct consumer_member *member)
+{
+    struct consumer_group_target_assignment_member_key key = {group_id(member->group), member->id};
+
+    WRITE_GONE(shard, RECORD_CONSUMER_TARGET_MEMBER, consumer_group_target_assignment_member, &key);
+}
+
+static void write_metadata_gone(struct shard *shard, const struct consumer_member *member)
+{
+    struct consumer_group_member_metadata_key key = {group_id(member->group), member->id};
+
+    WRITE_GONE(shard, RECORD_CONSUMER_MEMBER, consumer_group_member_metadata, &key);
+}
+
+void consumer_write_member_gone(struct shard *shard, const struct consumer_member *member)
+{
+    write_current_gone(shard, member);
+    write_target_gone(shard, member);
+    write_metadata_gone(shard, member);
+}
+
+void consumer_write_pattern_gone(struct shard *shard, const struct consumer_group *consumer, struct str text)
+{
+    struct consumer_group_regular_expression_key key = {group_id(consumer->group), text};
+
+    WRITE_GONE(shard, RECORD_CONSUMER_REGEX, consumer_group_regular_expression, &key);
+}
+
+void consumer_write_old_metadata_gone(struct shard *shard, struct consumer_group *consumer)
+{
+    struct consumer_group_partition_metadata_key key = {group_id(consumer->group)};
+
+    if (consumer->has_old_metadata)
+        WRITE_GONE(shard, RECORD_CONSUMER_PARTITIONS, consumer_group_partition_metadata, &key);
+    consumer->has_old_metadata = false;
+}
+
+/* In the order in which Kafka must read them. */
+void consumer_write_tombstones(struct shard *shard, struct group *group)
+{
+    struct consumer_group *consumer = group->consumer;
+    struct consumer_group_target_assignment_metadata_key assignment_key = {group_id(group)};
+    struct consumer_group_metadata_key key = {group_id(group)};
+    size_t cursor = 0;
+    struct str text;
+    void *pattern;
+
+    LIST_FOR_EACH (current_link, &consumer->members)
+        write_current_gone(shard, CONSUMER_MEMBER(current_link));
+    LIST_FOR_EACH (target_link, &consumer->members)
+        write_target_gone(shard, CONSUMER_MEMBER(target_link));
+    WRITE_GONE(shard, RECORD_CONSUMER_TARGET, consumer_group_target_assignment_metadata, &assignment_key);
+    LIST_FOR_EACH (member_link, &consumer->members)
+        write_metadata_gone(shard, CONSUMER_MEMBER(member_link));
+    while (hashmap_next(consumer->patterns, &cursor, &text, &pattern))
+        consumer_write_pattern_gone(shard, consumer, text);
+    consumer_write_old_metadata_gone(shard, consumer);
+    WRITE_GONE(shard, RECORD_CONSUMER_GROUP, consumer_group_metadata, &key);
+}
+
+/* ---- replay ---- */
+
+#define DECODE(shard, schema, bytes, ret) decode(shard, &schema##_schema, bytes, ret)
+
+/* A value: its version, then its fields. */
+static enum pst_status decode(struct shard *shard, const struct message_schema *schema, struct str bytes,
+                              void *ret)
+{
+    struct wire_reader reader = wire_reader_of(bytes.at, bytes.length);
+    int16_t version = (int16_t)wire_read_u16(&reader);
+
+    return message_decode(schema, version, &reader, shard->scratch, ret);
+}
+
+/* The group a value belongs to; members of the other protocol are removed, for this record is newer. */
+static struct consumer_group *get_group(struct shard *shard, struct str id)
+{
+    struct group *group = group_get(shard, id);
+
+    if (group == NULL)
+        return NULL;
+    if (group->protocol == &consumer_protocol)
+        return group->consumer;
+    group_clear_members(shard, group, KAFKA_NONE);
+    return consumer_begin(shard, group);
+}
+
+static struct consumer_member *get_member(struct shard *shard, struct consumer_group *consumer, struct str id)
+{
+    struct consumer_member *member = consumer_member_find(consumer, id);
+
+    return member != NULL ? member : consumer_admit(shard, consumer->group, id);
+}
+
+static enum pst_status replay_member(struct shard *shard, struct consumer_member *member, struct str bytes)
+{
+    const struct consumer_group_member_metadata_value_classic_member_metadata *classic;
+    struct consumer_group_member_metadata_value value;
+    struct classic_offer *offers = NULL;
+    enum pst_status status = DECODE(shard, consumer_group_member_metadata_value, bytes, &value);
+
+    if (status != PST_OK)
+        return status;
+    consumer_member_set_instance(shard, member, value.instance_id);
+    consumer_member_set_text(shard, &member->rack_id, value.rack_id);
+    consumer_member_set_text(shard, &member->client_id, value.client_id);
+    consumer_member_set_text(shard, &member->client_host, value.client_host);
+    consumer_member_set_text(shard, &member->assignor, value.server_assignor);
+    consumer_member_set_topics(shard, member, value.subscribed_topic_names,
+                               (uint32_t)value.subscribed_topic_names_count);
+    consumer_member_set_pattern(shard, member, value.subscribed_topic_regex);
+    member->rebalance_timeout_ms = value.rebalance_timeout_ms;
+    classic = value.classic_member_metadata;
+    if (classic != NULL && classic->supported_protocols_count > 0) {
+        member->session_timeout_ms = classic->session_timeout_ms;
+        offers = arena_array(shard->scratch, (size_t)classic->supported_protocols_count, sizeof *offers);
+        for (int32_t i = 0; i < classic->supported_protocols_count && offers != NULL; i++)
+            offers[i] = (struct classic_offer){classic->supported_protocols[i].name,
+                                               classic->supported_protocols[i].metadata};
+        if (offers == NULL)
+            return PST_NOMEM;
+    }
+    consumer_member_set_offers(shard, member, offers,
+                               offers == NULL ? 0 : classic->supported_protocols_count);
+    return PST_OK;
+}
+
+static enum pst_status replay_target(struct shard *shard, struct consumer_member *member, struct str bytes)
+{
+    struct consumer_group_target_assignment_member_value value;
+    struct partition_set target = {NULL, 0};
+    size_t total = 0;
+    enum pst_status status = DECODE(shard, consumer_group_target_assignment_member_value, bytes, &value);
+
+    if (status != PST_OK)
+        return status;
+    for (int32_t t = 0; t < value.topic_partitions_count; t++)
+        total += (size_t)value.topic_partitions[t].partitions_count;
+    target.items = arena_array(shard->scratch, total, sizeof *target.items);
+    if (target.items == NULL)
+        return PST_NOMEM;
+    for (int32_t t = 0; t < value.topic_partitions_count; t++)
+        for (int32_t p = 0; p < value.topic_partitions[t].partitions_count; p++)
+            target.items[target.count++] = (struct owned_partition){
+                value.topic_partitions[t].topic_id, value.topic_partitions[t].partitions[p], 0};
+    partition_set_sort(&target);
+    consumer_member_set_target(shard, member, &target);
+    return PST_OK;
+}
+
+/* Records of Kafka before 4.3 have no epochs: the member's stands for them. */
+static enum pst_status current_set(struct shard *shard, const current_topic *topics, int32_t count,
+                                   int32_t member_epoch, struct partition_set *ret)
+{
+    size_t total = 0;
+
+    for (int32_t t = 0; t < count; t++)
+        total += (size_t)topics[t].partitions_count;
+    *ret = (struct partition_set){arena_array(shard->scratch, total, sizeof *ret->items), 0};
+    if (ret->items == NULL)
+        return PST_NOMEM;
+    for (int32_t t = 0; t < count; t++)
+        for (int32_t p = 0; p < topics[t].partitions_count; p++) {
+            bool has_epoch = topics[t].assignment_epochs_count == topics[t].partitions_count;
+            int32_t epoch = has_epoch ? topics[t].assignment_epochs[p] : member_epoch < 0 ? 0 : member_epoch;
+
+            ret->items[ret->count++] =
+                (struct owned_partition){topics[t].topic_id, topics[t].partitions[p], epoch};
+        }
+    partition_set_sort(ret);
+    return PST_OK;
+}
+
+static enum pst_status replay_current(struct shard *shard, struct consumer_member *member, struct str bytes)
+{
+    struct consumer_group_current_member_assignment_value value;
+    struct partition_set assigned, revoking;
+    enum pst_status status = DECODE(shard, consumer_group_current_member_assignment_value, bytes, &value);
+
+    if (status == PST_OK)
+        status = current_set(shard, value.assigned_partitions, value.assigned_partitions_count,
+                             value.member_epoch, &assigned);
+    if (status == PST_OK)
+        status = current_set(shard, value.partitions_pending_revocation,
+                             value.partitions_pending_revocation_count, value.member_epoch, &revoking);
+    if (status != PST_OK)
+        return status;
+    member->epoch = value.member_epoch;
+    member->previous_epoch = value.previous_member_epoch;
+    member->state = (enum consumer_state)value.state;
+    consumer_member_set_partitions(shard, member, &assigned, &revoking);
+    return PST_OK;
+}
+
+static enum pst_status replay_pattern(struct shard *shard, struct consumer_group *consumer, struct str text,
+                                      struct str bytes)
+{
+    struct consumer_group_regular_expression_value value;
+    struct consumer_pattern *pattern = consumer_pattern_get(shard, consumer, text);
+    enum pst_status status = DECODE(shard, consumer_group_regular_expression_value, bytes, &value);
+
+    if (status != PST_OK || pattern == NULL)
+        return status;
+    consumer_pattern_resolve(shard, consumer, pattern, value.topics, (uint32_t)value.topics_count);
+    pattern->version = value.version;
+    pattern->resolved_ms = consumer->patterns_ms = value.timestamp;
+    return PST_OK;
+}
+
+static enum pst_status replay_group_value(struct shard *shard, enum group_record type,
+                                          struct consumer_group *consumer, struct str bytes)
+{
+    struct consumer_group_target_assignment_metadata_value assignment;
+    struct consumer_group_metadata_value value;
+    enum pst_status status;
+
+    if (type == RECORD_CONSUMER_PARTITIONS) {
+        consumer->has_old_metadata = true;
+        return PST_OK;
+    }
+    if (type == RECORD_CONSUMER_GROUP) {
+        status = DECODE(shard, consumer_group_metadata_value, bytes, &value);
+        if (status == PST_OK) {
+            consumer->epoch = value.epoch;
+            consumer->metadata_hash = (uint64_t)value.metadata_hash;
+        }
+        return status;
+    }
+    status = DECODE(shard, consumer_group_target_assignment_metadata_value, bytes, &assignment);
+    if (status == PST_OK) {
+        consumer->assignment_epoch = assignment.assignment_epoch;
+        consumer->assignment_ms = assignment.assignment_timestamp;
+    }
+    return status;
+}
+
+static void replay_group_tombstone(struct shard *shard, enum group_record type, struct group *group)
+{
+    if (type == RECORD_CONSUMER_PARTITIONS) {
+        group->consumer->has_old_metadata = false;
+    } else if (type == RECORD_CONSUMER_TARGET) {
+        group->consumer->assignment_epoch = -1;
+        group->consumer->assignment_ms = 0;
+    } else {
+        group_clear_members(shard, group, KAFKA_NONE);
+        group_drop_if_void(shard, group);
+    }
+}
+
+static void replay_member_tombstone(struct shard *shard, enum group_record type,
+                                    struct consumer_member *member)
+{
+    static const struct partition_set nothing = {NULL, 0};
+
+    if (type == RECORD_CONSUMER_MEMBER) {
+        consumer_member_remove(shard, member);
+    } else if (type == RECORD_CONSUMER_TARGET_MEMBER) {
+        consumer_member_set_target(shard, member, &nothing);
+    } else {
+        member->epoch = member->previous_epoch = CONSUMER_EPOCH_LEFT;
+        consumer_member_set_partitions(shard, member, &nothing, &nothing);
+    }
+}
+
+/* In a compacted log records stand in the order in which they were last written: the first one that names a
+ * group, a member or a pattern makes it. */
+static enum pst_status replay_consumer_value(struct shard *shard, enum group_record type,
+                                             const struct consumer_group_member_metadata_key *key,
+                                             struct str value)
+{
+    struct consumer_group *consumer = get_group(shard, key->group_id);
+    struct consumer_member *member;
+
+    if (consumer == NULL)
+        return PST_NOMEM;
+    if (str_is_null(key->member_id))
+        return replay_group_value(shard, type, consumer, value);
+    if (type == RECORD_CONSUMER_REGEX)
+        return replay_pattern(shard, consumer, key->member_id, value);
+    member = get_member(shard, consumer, key->member_id);
+    if (member == NULL)
+        return PST_NOMEM;
+    if (type == RECORD_CONSUMER_MEMBER)
+        return replay_member(shard, member, value);
+    return type == RECORD_CONSUMER_CURRENT ? replay_current(shard, member, value)
+                                           : replay_target(shard, member, value);
+}
+
+static void replay_tombstone(struct shard *shard, enum group_record type,
+                             const struct consumer_group_member_metadata_key *key)
+{
+    struct group *group = group_find(shard, key->group_id);
+    struct consumer_member *member;
+
+    if (group == NULL || group->protocol != &consumer_protocol)
+        return;
+    if (str_is_null(key->member_id)) {
+        replay_group_tombstone(shard, type, group);
+    } else if (type == RECORD_CONSUMER_REGEX) {
+        consumer_pattern_forget(shard, group->consumer, key->member_id);
+    } else {
+        member = consumer_member_find(group->consumer, key->member_id);
+        if (member != NULL)
+            replay_member_tombstone(shard, type, member);
+    }
+}
+
+enum pst_status consumer_replay(struct shard *shard, enum group_record type, struct wire_reader *reader,
+                                struct str value)
+{
+    bool of_group =
+        type == RECORD_CONSUMER_GROUP || type == RECORD_CONSUMER_PARTITIONS || type == RECORD_CONSUMER_TARGET;
+    /* keys are the group's id, or that and the member's id (or the pattern), whatever the type */
+    const struct message_schema *schema =
+        of_group ? &consumer_group_metadata_key_schema : &consumer_group_member_metadata_key_schema;
+    struct consumer_group_member_metadata_key key = {.member_id = str_null()};
+    enum pst_status status = message_decode(schema, 0, reader, shard->scratch, &key);
+
+    if (status != PST_OK)
+        return status;
+    if (str_is_null(value))
+        replay_tombstone(shard, type, &key);
+    else
+        status = replay_consumer_value(shard, type, &key, value);
+    return status == PST_OK && shard->failure != KAFKA_NONE ? PST_NOMEM : status;
+}

@@ -1,0 +1,16 @@
+/* One number for a group's topics: their ids, names, partition counts and racks.  When it changes, the group
+ * needs another assignment.  Kafka 4.3 computes the same, so that a group needs none when Kafka takes over
+ * the directory. */
+#ifndef PENSTOCK_BROKER_GROUP_CONSUMER_TOPIC_HASH_H
+#define PENSTOCK_BROKER_GROUP_CONSUMER_TOPIC_HASH_H
+
+#include <stdint.h>
+
+struct metadata_image;
+struct metadata_topic;
+
+/* topics: ascending by name. */
+uint64_t topic_hash_all(const struct metadata_image *image, const struct metadata_topic *const *topics,
+                        uint32_t count);
+
+#endif

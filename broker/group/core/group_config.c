@@ -1,0 +1,111 @@
+#include "broker/group/core/group_config.h"
+
+#include "broker/group/core/kept_configs.h"
+#include "broker/metadata/image/image.h"
+
+#define HEARTBEATS_OF_SESSION 3 /* when the settings do not fit each other */
+
+const struct group_config_row group_config_rows[GROUP_CONFIG_COUNT] = {
+    {"consumer.assignment.interval.ms", "group.consumer.assignment.interval.ms",
+     "group.consumer.min.assignment.interval.ms", "group.consumer.max.assignment.interval.ms"},
+    {"consumer.heartbeat.interval.ms", "group.consumer.heartbeat.interval.ms",
+     "group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms"},
+    {"consumer.session.timeout.ms", "group.consumer.session.timeout.ms",
+     "group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms"},
+};
+
+/* As OPTION_NOW, by name. */
+static int64_t option_value(const struct broker_options *options, const char *key)
+{
+    const char *field = (const char *)options + options_find(key)->offset;
+
+    return __atomic_load_n((const int64_t *)(const void *)field, __ATOMIC_RELAXED);
+}
+
+static int32_t value_of_group(enum group_config which, struct str group_id,
+                              const struct metadata_image *image, const struct broker_options *options)
+{
+    const struct group_config_row *row = &group_config_rows[which];
+    struct str text = str_null();
+    int64_t value, limit;
+
+    if (image != NULL)
+        text = metadata_config_get(metadata_configs_find(image, METADATA_RESOURCE_GROUP, group_id),
+                                   str_of(row->name));
+    if (str_is_null(text) || !str_parse_i64(text, &value))
+        return (int32_t)option_value(options, row->option);
+    /* the limits may have changed since it was set */
+    limit = option_value(options, row->option_min);
+    if (value < limit)
+        return (int32_t)limit;
+    limit = option_value(options, row->option_max);
+    return (int32_t)(value > limit ? limit : value);
+}
+
+int32_t group_config_get(enum group_config which, struct str group_id, const struct metadata_image *image,
+                         const struct broker_options *options)
+{
+    int32_t value = value_of_group(which, group_id, image, options);
+    int32_t session_ms;
+
+    if (which != GROUP_CONSUMER_HEARTBEAT_INTERVAL_MS)
+        return value;
+    /* one of the two may be the daemon's, and have changed since the other was set */
+    session_ms = value_of_group(GROUP_CONSUMER_SESSION_TIMEOUT_MS, group_id, image, options);
+    return value < session_ms ? value : session_ms / HEARTBEATS_OF_SESSION;
+}
+
+static enum pst_status check_value(struct str name, struct str value, const struct broker_options *options,
+                                   struct buf *reason)
+{
+    const struct group_config_row *row = group_config_rows;
+    int64_t number;
+
+    while (row < group_config_rows + GROUP_CONFIG_COUNT && !str_equal_text(name, row->name))
+        row++;
+    if (row == group_config_rows + GROUP_CONFIG_COUNT && kept_config_find(name) != NULL)
+        return kept_config_check(kept_config_find(name), value, reason);
+    if (row == group_config_rows + GROUP_CONFIG_COUNT) {
+        buf_printf(reason, "Unknown group config name: %.*s", STR_FORMAT(name));
+        return PST_INVALID;
+    }
+    if (!str_parse_i64(value, &number) || number > INT32_MAX || number < INT32_MIN)
+        buf_printf(reason, "Invalid value %.*s for configuration %s: Not a number of type INT",
+                   STR_FORMAT(value), row->name);
+    else if (number < option_value(options, row->option_min))
+        buf_printf(reason, "%s must be greater than or equal to %s", row->name, row->option_min);
+    else if (number > option_value(options, row->option_max))
+        buf_printf(reason, "%s must be less than or equal to %s", row->name, row->option_max);
+    else
+        return PST_OK;
+    return PST_INVALID;
+}
+
+/* The value of a group with these settings; they have been checked. */
+static int64_t value_among(const struct metadata_config *configs, unsigned count, enum group_config which,
+                           const struct broker_options *options)
+{
+    int64_t value = option_value(options, group_config_rows[which].option);
+
+    for (unsigned i = 0; i < count; i++) {
+        if (str_equal_text(configs[i].name, group_config_rows[which].name) &&
+            str_parse_i64(configs[i].value, &value))
+            break;
+    }
+    return value;
+}
+
+enum pst_status group_config_check(const struct metadata_config *configs, unsigned count,
+                                   const struct broker_options *options, struct buf *reason)
+{
+    for (unsigned i = 0; i < count; i++) {
+        if (check_value(configs[i].name, configs[i].value, options, reason) != PST_OK)
+            return PST_INVALID;
+    }
+    if (value_among(configs, count, GROUP_CONSUMER_SESSION_TIMEOUT_MS, options) >
+        value_among(configs, count, GROUP_CONSUMER_HEARTBEAT_INTERVAL_MS, options))
+        return PST_OK;
+    buf_append_text(reason,
+                    "consumer.session.timeout.ms must be greater than consumer.heartbeat.interval.ms");
+    return PST_INVALID;
+}

@@ -1,0 +1,313 @@
+#include "broker/http/http_internal.h"
+#include "broker/http/http_quota.h"
+#include "broker/http/http_tls.h"
+#include "broker/options/listeners.h"
+#include "broker/reconfig/option_rules.h"
+#include "broker/security/certificates.h"
+#include "common/auth/tls.h"
+#include "common/os/logger.h"
+
+#include <event2/bufferevent.h>
+#include <event2/bufferevent_ssl.h>
+#include <event2/event.h>
+#include <event2/listener.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define BACKLOG          128
+#define REASON_BYTES_MAX 1024
+
+/* ---- connections ---- */
+
+static struct bufferevent *new_tls_socket(struct http_server *server)
+{
+    const struct http_login_rules *rules = &server->login_rules;
+    struct tls_context *context = certificates_context(server->certificates, 0);
+    struct ssl_st *session = tls_context_session(context);
+
+    tls_context_unref(context);
+    if (session == NULL)
+        return NULL;
+    if (!rules->https_verifies_in_handshake && (rules->https_client_auth != TLS_CLIENT_AUTH_NONE ||
+                                                rules->listener_client_auth != TLS_CLIENT_AUTH_NONE))
+        http_tls_request_certificate(session, rules->https_client_auth != TLS_CLIENT_AUTH_NONE);
+    return bufferevent_openssl_socket_new(server->base, -1, session, BUFFEREVENT_SSL_ACCEPTING,
+                                          BEV_OPT_CLOSE_ON_FREE);
+}
+
+static void on_accept_again(evutil_socket_t fd, short what, void *arg)
+{
+    const struct http_server *server = arg;
+
+    (void)fd;
+    (void)what;
+    for (unsigned i = 0; i < server->bound_count; i++)
+        evconnlistener_enable(evhttp_bound_socket_get_listener(server->bound[i]));
+}
+
+/* libevent accepts until the queue is empty.  In a flood it would then neither close the connections that
+ * make room, nor read a probe's request before that connection is the oldest. */
+static void yield_accepting(struct http_server *server)
+{
+    const struct timeval at_once = {0};
+
+    if (evtimer_add(server->accept_again, &at_once) != 0)
+        return;
+    for (unsigned i = 0; i < server->bound_count; i++)
+        evconnlistener_disable(evhttp_bound_socket_get_listener(server->bound[i]));
+}
+
+static struct bufferevent *open_http_connection(struct event_base *base, void *arg)
+{
+    struct http_server *server = arg;
+    struct bufferevent *socket = server->certificates == NULL
+                                     ? bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE)
+                                     : new_tls_socket(server);
+
+    if (socket != NULL && http_connections_add(server->connections, socket))
+        yield_accepting(server);
+    return socket;
+}
+
+/* Runs on a timer, so that the first client after a renewal already gets the new certificate. */
+static void on_tls_watch(evutil_socket_t fd, short what, void *arg)
+{
+    struct http_server *server = arg;
+
+    (void)fd;
+    (void)what;
+    pthread_mutex_lock(&server->lock);
+    if (!server->shut)
+        certificates_watch(server->certificates, server->pools[HTTP_ON_SCRAPER].workers, &real_clock);
+    pthread_mutex_unlock(&server->lock);
+}
+
+static enum pst_status start_tls(struct http_server *server, struct listener_addresses *address,
+                                 struct buf *reason)
+{
+    const struct timeval interval = {.tv_sec = 1};
+    enum pst_status status;
+
+    address->at[0].protocol = LISTENER_SSL;
+    status = certificates_new(server->settings.options, address, &server->certificates, reason);
+    if (status != PST_OK)
+        return status;
+    server->tls_watch = event_new(server->base, -1, EV_PERSIST, on_tls_watch, server);
+    return server->tls_watch != NULL && event_add(server->tls_watch, &interval) == 0 ? PST_OK : PST_NOMEM;
+}
+
+/* ---- life ---- */
+
+static void on_http_mail(evutil_socket_t fd, short what, void *arg)
+{
+    struct http_server *server = arg;
+
+    (void)fd;
+    (void)what;
+    mailbox_deliver(server->box);
+}
+
+static void *serve_http(void *arg)
+{
+    const struct http_server *server = arg;
+
+    event_base_dispatch(server->base);
+    return NULL;
+}
+
+/* Where nobody chose the port, another daemon on this machine may have it. */
+static enum pst_status open_http_sockets(struct http_server *server, const struct listener_address *at,
+                                         struct listen_sockets *ret)
+{
+    enum pst_status status = listen_sockets_open(at->host, at->port, BACKLOG, NULL, ret);
+
+    if (status == PST_BUSY &&
+        !options_is_set(server->settings.options, options_find("penstock.http.listener")))
+        status = listen_sockets_open(at->host, 0, BACKLOG, NULL, ret);
+    return status;
+}
+
+static enum pst_status listen_http(struct http_server *server, struct buf *reason)
+{
+    const char *address = server->settings.options->http_listener;
+    struct listener_addresses parsed;
+    struct listen_sockets sockets;
+    const struct listener_address *at = &parsed.at[0];
+    enum pst_status status = options_http_listener(server->settings.options, &parsed, reason);
+
+    if (status == PST_OK && strcmp(at->name, "HTTPS") == 0)
+        status = start_tls(server, &parsed, reason);
+    if (status == PST_OK)
+        status = http_login_rules_read(server->settings.options, server->certificates == NULL ? NULL : at,
+                                       &server->login_rules, reason);
+    if (status != PST_OK)
+        return status;
+    status = open_http_sockets(server, at, &sockets);
+    if (status != PST_OK) {
+        buf_printf(reason, "'%s': %s", address,
+                   status == PST_BUSY        ? "the port is in use"
+                   : status == PST_NOT_FOUND ? "the host is unknown, or is not this machine"
+                                             : pst_status_text(status));
+        return status;
+    }
+    snprintf(server->address, sizeof server->address,
+             strchr(at->host, ':') == NULL ? "%s://%s:%u" : "%s://[%s]:%u",
+             server->certificates == NULL ? "http" : "https",
+             listener_host_is_wildcard(at->host) ? server->machine : at->host, socket_port(sockets.fds[0]));
+    LOG_INFO("http.listening", "address=%s:%u", at->host, socket_port(sockets.fds[0]));
+    LOG_INFO("http.authentication", "listener=%s anonymous=%s", server->login_rules.listener_name,
+             server->login_rules.allows_anonymous ? "true" : "false");
+    for (unsigned i = 0; i < sockets.count && status == PST_OK; i++) {
+        server->bound[i] = evhttp_accept_socket_with_handle(server->http, sockets.fds[i]);
+        status = server->bound[i] != NULL ? PST_OK : PST_NOMEM;
+        server->bound_count += server->bound[i] != NULL;
+    }
+    return status;
+}
+
+static enum pst_status prepare_http(struct http_server *server)
+{
+    static const char *const names[HTTP_POOLS] = {[HTTP_ON_WORKER] = "http-worker",
+                                                  [HTTP_ON_SCRAPER] = "http-metrics",
+                                                  [HTTP_ON_SEARCHER] = "search",
+                                                  [HTTP_ON_FOLLOWER] = "follow"};
+    enum pst_status status = mailbox_new(&server->box);
+
+    for (unsigned i = 0; i < HTTP_POOLS && status == PST_OK; i++) {
+        server->pools[i].threads = 1;
+        status = workers_new(names[i], 1, &server->pools[i].workers);
+    }
+    if (status != PST_OK)
+        return status;
+    server->base = event_base_new();
+    server->http = server->base == NULL ? NULL : evhttp_new(server->base);
+    if (server->http == NULL)
+        return PST_NOMEM;
+    server->box_event =
+        event_new(server->base, mailbox_fd(server->box), EV_READ | EV_PERSIST, on_http_mail, server);
+    server->connections = http_connections_new(server->base, &real_clock);
+    server->accept_again = evtimer_new(server->base, on_accept_again, server);
+    server->delays = http_delays_new();
+    if (server->box_event == NULL || event_add(server->box_event, NULL) != 0 || server->connections == NULL ||
+        server->accept_again == NULL || server->delays == NULL)
+        return PST_NOMEM;
+    evhttp_set_gencb(server->http, http_on_request, server);
+    evhttp_set_bevcb(server->http, open_http_connection, server);
+    evhttp_set_allowed_methods(server->http, UINT16_MAX); /* the others get an answer of ours */
+    evhttp_set_max_headers_size(server->http, HTTP_HEADER_BYTES_MAX);
+    evhttp_set_max_body_size(server->http, HTTP_BODY_BYTES_MAX);
+    evhttp_set_timeout(server->http, HTTP_SILENCE_SECONDS);
+    if (gethostname(server->machine, sizeof server->machine) != 0)
+        server->machine[0] = '\0';
+    server->machine[sizeof server->machine - 1] = '\0';
+    return PST_OK;
+}
+
+enum pst_status http_server_start(const struct http_settings *settings, struct http_server **ret,
+                                  struct buf *messages)
+{
+    struct http_server *server;
+    struct buf reason;
+    enum pst_status status;
+
+    *ret = NULL;
+    if (settings->options->http_listener[0] == '\0')
+        return PST_OK;
+    server = calloc(1, sizeof *server);
+    if (server == NULL)
+        return PST_NOMEM;
+    list_init(&server->late);
+    pthread_mutex_init(&server->lock, NULL);
+    pthread_cond_init(&server->moved, NULL);
+    buf_init(&reason, REASON_BYTES_MAX);
+    server->settings = *settings;
+    status = prepare_http(server);
+    if (status == PST_OK)
+        status = listen_http(server, &reason);
+    if (status == PST_OK && pthread_create(&server->thread, NULL, serve_http, server) != 0)
+        status = PST_NOMEM;
+    if (status == PST_OK) {
+        server->running = true;
+        pthread_setname_np(server->thread, "http");
+        *ret = server;
+    } else {
+        buf_printf(messages, "error: penstock.http.listener: %.*s\n",
+                   STR_FORMAT(reason.length > 0 ? buf_view(&reason) : str_of(pst_status_text(status))));
+        http_server_stop(server);
+    }
+    buf_free(&reason);
+    return status;
+}
+
+const char *http_server_address(const struct http_server *server)
+{
+    return server == NULL ? NULL : server->address;
+}
+
+void http_server_serve(struct http_server *server, const struct admin *admin)
+{
+    if (server == NULL)
+        return;
+    pthread_mutex_lock(&server->lock);
+    server->admin = admin;
+    pthread_mutex_unlock(&server->lock);
+}
+
+void http_server_shut(struct http_server *server)
+{
+    if (server == NULL)
+        return;
+    pthread_mutex_lock(&server->lock);
+    server->admin = NULL;
+    server->shut = true;
+    pthread_cond_broadcast(&server->moved);
+    pthread_mutex_unlock(&server->lock);
+    for (unsigned i = 0; i < HTTP_POOLS && server->pools[i].workers != NULL; i++)
+        workers_drain(server->pools[i].workers);
+}
+
+struct end_mail {
+    struct mail mail;
+    struct event_base *base;
+};
+
+static void end_http_loop(struct mail *mail)
+{
+    event_base_loopbreak(CONTAINER_OF(mail, struct end_mail, mail)->base);
+}
+
+void http_server_stop(struct http_server *server)
+{
+    struct end_mail end = {.mail.deliver = end_http_loop};
+
+    if (server == NULL)
+        return;
+    http_server_shut(server);
+    for (unsigned i = 0; i < HTTP_POOLS; i++)
+        workers_free(server->pools[i].workers);
+    if (server->running) {
+        end.base = server->base;
+        mailbox_post(server->box, &end.mail); /* after the answers of the workers */
+        pthread_join(server->thread, NULL);
+    }
+    if (server->box_event != NULL)
+        event_free(server->box_event);
+    if (server->http != NULL)
+        evhttp_free(server->http);
+    while (!list_is_empty(&server->late))
+        http_exchange_free(CONTAINER_OF(server->late.next, struct http_exchange, late_link));
+    http_connections_free(server->connections);
+    http_delays_free(server->delays);
+    if (server->accept_again != NULL)
+        event_free(server->accept_again);
+    if (server->tls_watch != NULL)
+        event_free(server->tls_watch);
+    if (server->base != NULL)
+        event_base_free(server->base);
+    mailbox_free(server->box, NULL);
+    certificates_free(server->certificates);
+    pthread_cond_destroy(&server->moved);
+    pthread_mutex_destroy(&server->lock);
+    free(server);
+}

@@ -1,0 +1,396 @@
+#include "broker/http/admin.h"
+#include "broker/http/http_internal.h"
+#include "broker/http/http_quota.h"
+#include "broker/http/metrics_tls.h"
+#include "broker/request/api_env.h"
+#include "common/compress.h"
+#include "common/os/clock.h"
+#include "common/text/json.h"
+#include "common/text/metric_text.h"
+
+#include <event2/buffer.h>
+#include <event2/event.h>
+#include <event2/http_struct.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <zlib.h>
+
+#define GZIP_FROM_BYTES  1024u
+#define UNSENT_BYTES_MAX (1u << 20) /* of a stream, before its handler waits */
+#define LATE_US          250000
+#define DETAIL_BYTES_MAX 4096u
+/* Of answers that wait for slow clients all together; beyond it only small ones are given. */
+#define HELD_BYTES_MAX   (256u << 20)
+#define SMALL_BYTES      (64u << 10)
+
+static struct http_exchange *exchange_of(struct http_call *call)
+{
+    return CONTAINER_OF(call, struct http_exchange, call);
+}
+
+/* ---- on the server's thread ---- */
+
+static void free_sent(const void *data, size_t length, void *arg)
+{
+    struct http_server *server = arg;
+
+    server->held_bytes -= length;
+    free((void *)(uintptr_t)data);
+}
+
+/* Hands the bytes to libevent, which frees them when they are sent, or their client has gone. */
+static void give_away(struct http_server *server, struct buf *bytes, struct evbuffer *to)
+{
+    if (bytes->length == 0 || evbuffer_add_reference(to, bytes->at, bytes->length, free_sent, server) != 0) {
+        buf_free(bytes);
+        return;
+    }
+    server->held_bytes += bytes->length;
+    buf_init(bytes, bytes->length_max);
+}
+
+static const struct {
+    int code;
+    const char *reason;
+} reasons[] = {
+    {200, "OK"},
+    {201, "Created"},
+    {202, "Accepted"},
+    {204, "No Content"},
+    {304, "Not Modified"},
+    {400, "Bad Request"},
+    {401, "Unauthorized"},
+    {403, "Forbidden"},
+    {404, "Not Found"},
+    {405, "Method Not Allowed"},
+    {409, "Conflict"},
+    {410, "Gone"},
+    {413, "Content Too Large"},
+    {415, "Unsupported Media Type"},
+    {421, "Misdirected Request"},
+    {422, "Unprocessable Content"},
+    {429, "Too Many Requests"},
+    {500, "Internal Server Error"},
+    {501, "Not Implemented"},
+    {503, "Service Unavailable"},
+};
+
+static const char *reason_of(int status)
+{
+    for (size_t i = 0; i < sizeof reasons / sizeof reasons[0]; i++) {
+        if (reasons[i].code == status)
+            return reasons[i].reason;
+    }
+    return "Error";
+}
+
+static void put_own_headers(const struct http_exchange *exchange)
+{
+    struct evkeyvalq *headers = evhttp_request_get_output_headers(exchange->request);
+
+    for (unsigned i = 0; i < exchange->header_count; i++) {
+        evhttp_remove_header(headers, exchange->headers[i].name); /* a handler's own word counts */
+        evhttp_add_header(headers, exchange->headers[i].name, exchange->headers[i].value);
+    }
+}
+
+static const char *method_name(enum http_method method)
+{
+    switch (method) {
+    case HTTP_GET:
+        return "GET";
+    case HTTP_POST:
+        return "POST";
+    case HTTP_PATCH:
+        return "PATCH";
+    case HTTP_DELETE:
+        return "DELETE";
+    }
+    return "";
+}
+
+/* libevent would send the body of a response to HEAD, and no Content-Length. */
+static void put_body(struct http_exchange *exchange)
+{
+    char length[24];
+
+    if (!exchange->head_only) {
+        give_away(exchange->server, &exchange->call.answer,
+                  evhttp_request_get_output_buffer(exchange->request));
+    } else if (exchange->status != 304) {
+        snprintf(length, sizeof length, "%zu", exchange->call.answer.length);
+        evhttp_add_header(evhttp_request_get_output_headers(exchange->request), "Content-Length", length);
+    }
+}
+
+static void respond(struct http_exchange *exchange)
+{
+    const struct http_route *route = exchange->call.route;
+
+    http_times_note(&exchange->server->times, route == NULL ? "" : route->path,
+                    route == NULL ? "" : method_name(route->method), exchange->status,
+                    clock_monotonic_us(&real_clock) - exchange->begun_us);
+    if (exchange->request != NULL) {
+        evhttp_connection_set_closecb(evhttp_request_get_connection(exchange->request), NULL, NULL);
+        if (exchange->streaming) {
+            evhttp_send_reply_end(exchange->request);
+        } else {
+            put_own_headers(exchange);
+            put_body(exchange);
+            evhttp_send_reply(exchange->request, exchange->status, reason_of(exchange->status), NULL);
+        }
+    }
+    http_exchange_free(exchange);
+}
+
+static void on_late(evutil_socket_t fd, short what, void *arg)
+{
+    (void)fd;
+    (void)what;
+    respond(arg);
+}
+
+static void respond_now(struct mail *mail)
+{
+    const struct timeval delay = {.tv_usec = LATE_US};
+    struct http_exchange *exchange = CONTAINER_OF(mail, struct http_exchange, end_mail);
+
+    http_exchange_handled(exchange);
+    if (exchange->late)
+        exchange->late_event = evtimer_new(exchange->server->base, on_late, exchange);
+    if (exchange->late_event == NULL || evtimer_add(exchange->late_event, &delay) != 0) {
+        respond(exchange);
+        return;
+    }
+    list_push_back(&exchange->server->late, &exchange->late_link);
+}
+
+static void begin_now(struct mail *mail)
+{
+    struct http_exchange *exchange = CONTAINER_OF(mail, struct http_exchange, begin_mail);
+
+    if (exchange->request == NULL)
+        return;
+    put_own_headers(exchange);
+    /* HTTP/1.0 has no chunks: only the end of the connection can end the stream */
+    if (exchange->request->major == 1 && exchange->request->minor == 0) {
+        while (evhttp_remove_header(evhttp_request_get_input_headers(exchange->request), "Connection") == 0)
+            ;
+    }
+    evhttp_send_reply_start(exchange->request, exchange->status, reason_of(exchange->status));
+}
+
+struct http_part {
+    struct mail mail;
+    struct http_exchange *exchange;
+    struct buf bytes;
+};
+
+/* All that was written has left. */
+static void on_part_sent(struct evhttp_connection *connection, void *arg)
+{
+    struct http_exchange *exchange = arg;
+
+    (void)connection;
+    pthread_mutex_lock(&exchange->server->lock);
+    exchange->unsent_bytes = 0;
+    pthread_cond_broadcast(&exchange->server->moved);
+    pthread_mutex_unlock(&exchange->server->lock);
+}
+
+static void send_part_now(struct mail *mail)
+{
+    struct http_part *part = CONTAINER_OF(mail, struct http_part, mail);
+    struct http_exchange *exchange = part->exchange;
+    struct evbuffer *bytes = exchange->request == NULL ? NULL : evbuffer_new();
+
+    if (bytes != NULL) {
+        give_away(exchange->server, &part->bytes, bytes);
+        evhttp_send_reply_chunk_with_cb(exchange->request, bytes, on_part_sent, exchange);
+        evbuffer_free(bytes);
+    }
+    buf_free(&part->bytes);
+    free(part);
+}
+
+/* ---- on the handler's thread ---- */
+
+void http_write_metrics(struct http_call *call)
+{
+    const struct http_server *server = exchange_of(call)->server;
+
+    http_times_write(&server->times, &call->answer);
+    metric_single(&call->answer, "penstock_http_searches", "gauge", "Searches through records, by HTTP.",
+                  server->pools[HTTP_ON_SEARCHER].requests + server->pools[HTTP_ON_FOLLOWER].requests);
+    metrics_write_tls(call->admin->api->certificates, server->certificates, &call->answer);
+}
+
+void http_header(struct http_call *call, const char *name, const char *value)
+{
+    struct http_exchange *exchange = exchange_of(call);
+    char *name_copy = arena_str_dup(call->arena, str_of(name));
+    char *value_copy = arena_str_dup(call->arena, str_of(value));
+
+    if (name_copy == NULL || value_copy == NULL || exchange->header_count == HTTP_HEADERS_MAX)
+        return;
+    exchange->headers[exchange->header_count].name = name_copy;
+    exchange->headers[exchange->header_count++].value = value_copy;
+}
+
+static void end_call(struct http_exchange *exchange)
+{
+    http_quota_end(&exchange->call);
+    exchange->end_mail.deliver = respond_now;
+    mailbox_post(exchange->server->box, &exchange->end_mail);
+}
+
+/* Leaves the answer as it is when it cannot be packed. */
+static void pack_answer(struct http_call *call)
+{
+    z_stream stream = {0};
+    struct buf packed;
+    uint8_t *to;
+
+    if (deflateInit2(&stream, 1, Z_DEFLATED, 15 + 16, 8, Z_DEFAULT_STRATEGY) != Z_OK)
+        return;
+    buf_init(&packed, call->answer.length);
+    to = buf_reserve(&packed, call->answer.length);
+    stream.next_in = call->answer.at;
+    stream.avail_in = (uInt)call->answer.length;
+    stream.next_out = to;
+    stream.avail_out = (uInt)call->answer.length;
+    if (to != NULL && deflate(&stream, Z_FINISH) == Z_STREAM_END) {
+        packed.length = stream.total_out;
+        buf_free(&call->answer);
+        call->answer = packed;
+        http_header(call, "Content-Encoding", "gzip");
+    } else {
+        buf_free(&packed);
+    }
+    deflateEnd(&stream);
+}
+
+/* One always fits, however large. */
+static bool is_too_much(const struct http_server *server, size_t length)
+{
+    return length > SMALL_BYTES && server->held_bytes > 0 && server->held_bytes + length > HELD_BYTES_MAX;
+}
+
+void http_respond(struct http_call *call, int status, const char *content_type)
+{
+    struct http_exchange *exchange = exchange_of(call);
+
+    if (is_too_much(exchange->server, call->answer.length)) {
+        http_header(call, "Retry-After", "10");
+        http_problem(call, 503, NULL, NULL, "too many large answers wait for clients to read them");
+        return;
+    }
+    if (call->answer.status != PST_OK) {
+        enum pst_status reason = call->answer.status;
+
+        buf_reset(&call->answer);
+        http_problem(call, 500, NULL, NULL, "the answer could not be made: %s", pst_status_text(reason));
+        return;
+    }
+    exchange->status = status;
+    exchange->body_bytes = call->answer.length;
+    http_header(call, "Content-Type", content_type);
+    if (exchange->takes_gzip && call->answer.length >= GZIP_FROM_BYTES && call->answer.length <= UINT32_MAX)
+        pack_answer(call);
+    end_call(exchange);
+}
+
+void http_respond_packed(struct http_call *call, int status, const char *content_type)
+{
+    struct http_exchange *exchange = exchange_of(call);
+    struct buf packed = call->answer;
+
+    if (exchange->takes_gzip) {
+        exchange->status = status;
+        http_header(call, "Content-Type", content_type);
+        http_header(call, "Content-Encoding", "gzip");
+        end_call(exchange);
+        return;
+    }
+    buf_init(&call->answer, packed.length_max);
+    if (decompress_append(COMPRESS_GZIP, buf_view(&packed), &call->answer) != PST_OK)
+        buf_reset(&call->answer);
+    buf_free(&packed);
+    http_respond(call, status, content_type);
+}
+
+void http_problem(struct http_call *call, int status, const char *code, const char *field, const char *format,
+                  ...)
+{
+    char detail[DETAIL_BYTES_MAX];
+    va_list arguments;
+
+    va_start(arguments, format);
+    vsnprintf(detail, sizeof detail, format, arguments);
+    va_end(arguments);
+    buf_reset_to(&call->answer, SMALL_BYTES);
+    buf_printf(&call->answer, "{\"title\":\"%s\",\"status\":%d,\"detail\":", reason_of(status), status);
+    json_append_text(&call->answer, str_of(detail));
+    if (code != NULL)
+        buf_printf(&call->answer, ",\"code\":\"%s\"", code);
+    if (field != NULL) {
+        buf_append_text(&call->answer, ",\"field\":");
+        json_append_text(&call->answer, str_of(field));
+    }
+    buf_append_text(&call->answer, "}\n");
+    exchange_of(call)->status = status;
+    http_header(call, "Content-Type", "application/problem+json");
+    end_call(exchange_of(call));
+}
+
+void http_answer_late(struct http_call *call)
+{
+    exchange_of(call)->late = true;
+}
+
+void http_stream_begin(struct http_call *call, const char *content_type)
+{
+    struct http_exchange *exchange = exchange_of(call);
+
+    exchange->status = 200;
+    exchange->streaming = true;
+    http_header(call, "Content-Type", content_type);
+    http_header(call, "X-Accel-Buffering", "no"); /* a proxy should pass lines on at once */
+    exchange->begin_mail.deliver = begin_now;
+    mailbox_post(exchange->server->box, &exchange->begin_mail);
+}
+
+bool http_stream_send(struct http_call *call)
+{
+    struct http_exchange *exchange = exchange_of(call);
+    struct http_server *server = exchange->server;
+    size_t length = call->answer.length;
+    struct http_part *part;
+    bool goes_on;
+
+    if (exchange->head_only)
+        return false;
+    part = length == 0 ? NULL : calloc(1, sizeof *part);
+    if (part != NULL) {
+        part->mail.deliver = send_part_now;
+        part->exchange = exchange;
+        part->bytes = call->answer;
+        buf_init(&call->answer, call->answer.length_max);
+    }
+    pthread_mutex_lock(&server->lock);
+    exchange->unsent_bytes += part == NULL ? 0 : length;
+    if (part != NULL)
+        mailbox_post(server->box, &part->mail);
+    while (exchange->unsent_bytes > UNSENT_BYTES_MAX && !exchange->gone && !server->shut)
+        pthread_cond_wait(&server->moved, &server->lock);
+    goes_on = !exchange->gone && !server->shut && (part != NULL || length == 0);
+    pthread_mutex_unlock(&server->lock);
+    return goes_on;
+}
+
+void http_stream_end(struct http_call *call)
+{
+    (void)http_stream_send(call);
+    end_call(exchange_of(call));
+}

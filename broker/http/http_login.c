@@ -1,0 +1,360 @@
+#include "broker/http/http_login.h"
+
+#include "broker/http/admin.h"
+#include "broker/http/http_guard.h"
+#include "broker/http/http_internal.h"
+#include "broker/http/http_tls.h"
+#include "broker/options/listener_rules.h"
+#include "broker/options/listener_tls.h"
+#include "broker/options/options.h"
+#include "broker/request/api_env.h"
+#include "broker/security/audit.h"
+#include "broker/security/certificates.h"
+#include "broker/security/sasl/logins.h"
+#include "broker/server/network.h"
+#include "common/base64.h"
+#include "common/os/logger.h"
+
+#include <stdio.h>
+#include <strings.h>
+
+#define NAME_BYTES_MAX (64u << 10)
+
+/* ---- the rules ---- */
+
+static enum pst_status client_auth_of(const struct broker_options *options,
+                                      const struct listener_address *listener, enum tls_client_auth *ret,
+                                      struct buf *reason)
+{
+    struct listener_tls tls;
+    enum pst_status status;
+
+    *ret = TLS_CLIENT_AUTH_NONE;
+    if (listener == NULL || (listener->protocol != LISTENER_SSL && listener->protocol != LISTENER_SASL_SSL))
+        return PST_OK;
+    status = listener_tls_read(options, listener, true, &tls, reason);
+    if (status != PST_OK)
+        return status;
+    *ret = tls.settings.client_auth;
+    listener_tls_free(&tls);
+    return PST_OK;
+}
+
+/* Without an authorizer, a listener that needs no login gives everybody who reaches it every permission.  A
+ * login for HTTP would protect nothing then, so it is required only if the operator has named a listener. */
+static void find_anonymous_access(const struct broker_options *options,
+                                  const struct listener_addresses *listeners, struct http_login_rules *rules)
+{
+    bool has_acls = options->authorizer_class_name[0] != '\0';
+    bool any_listener_counts = !has_acls && options->http_auth_listener[0] == '\0';
+
+    for (unsigned i = 0; i < listeners->count; i++) {
+        if ((i != rules->listener && !any_listener_counts) ||
+            !listener_is_anonymous(options, &listeners->at[i]))
+            continue;
+        rules->allows_anonymous = true;
+        if (!listener_host_is_loopback(listeners->at[i].host) || (i == rules->listener && !has_acls))
+            rules->allows_remote_anonymous = true;
+    }
+}
+
+enum pst_status http_login_rules_read(const struct broker_options *options,
+                                      const struct listener_address *https, struct http_login_rules *ret,
+                                      struct buf *reason)
+{
+    bool is_own =
+        options_find_listener_setting(options, STR_LITERAL("listener.name.https.ssl.client.auth")) != NULL;
+    struct listener_addresses listeners, advertised;
+    enum pst_status status = listeners_check(options, &listeners, &advertised, reason);
+
+    *ret = (struct http_login_rules){0};
+    if (status == PST_OK)
+        status = logins_http_listener(options, &listeners, &ret->listener, reason);
+    if (status == PST_OK)
+        status = client_auth_of(options, &listeners.at[ret->listener], &ret->listener_client_auth, reason);
+    if (status == PST_OK)
+        status = client_auth_of(options, https, &ret->https_client_auth, reason);
+    if (status != PST_OK)
+        return status;
+    memcpy(ret->listener_name, listeners.at[ret->listener].name, sizeof ret->listener_name);
+    ret->https_verifies_in_handshake = is_own && ret->https_client_auth == TLS_CLIENT_AUTH_REQUIRED;
+    if (!is_own && ret->listener_client_auth >= ret->https_client_auth)
+        ret->https_client_auth = TLS_CLIENT_AUTH_NONE;
+    find_anonymous_access(options, &listeners, ret);
+    if (https == NULL && ret->listener_client_auth == TLS_CLIENT_AUTH_REQUIRED && !ret->allows_anonymous)
+        LOG_WARN("http.unusable",
+                 "listener=%s text=\"the listener requires client certificates, so the console and metrics "
+                 "need penstock.http.listener=https://HOST:PORT\"",
+                 ret->listener_name);
+    return PST_OK;
+}
+
+/* ---- authentication ---- */
+
+/* One attempt.  It ends with a principal, with `refusal`, or with neither for a request without credentials.
+ */
+struct attempt {
+    const struct http_exchange *exchange;
+    const struct http_login_rules *rules;
+    struct arena *arena;
+    struct principal *principal; /* referenced */
+    const char *mechanism;
+    bool checked_login;  /* the certificate was in order, and the Authorization header was checked */
+    struct str user;     /* as claimed; null: not known */
+    const char *refusal; /* for the log */
+    const char *advice;  /* for the client, who must not learn more than this */
+};
+
+static void refuse_attempt(struct attempt *attempt, const char *refusal, const char *advice)
+{
+    attempt->refusal = refusal == NULL ? "out of memory" : refusal;
+    attempt->advice = advice;
+}
+
+static struct str certificate_subject(const struct attempt *attempt)
+{
+    struct buf subject;
+    struct str copy;
+
+    buf_init(&subject, NAME_BYTES_MAX);
+    http_certificate_subject(attempt->exchange->certificate, &subject);
+    copy = subject.status == PST_OK
+               ? str_of(arena_printf(attempt->arena, "%.*s", STR_FORMAT(buf_view(&subject))))
+               : str_null();
+    buf_free(&subject);
+    return copy;
+}
+
+/* Whether the request has a certificate that this trust store accepts. */
+static bool check_certificate(struct attempt *attempt, enum tls_client_auth client_auth,
+                              struct certificates *certificates, unsigned listener)
+{
+    const struct http_certificate *certificate = attempt->exchange->certificate;
+    const char *problem;
+
+    if (client_auth == TLS_CLIENT_AUTH_NONE || certificate == NULL)
+        return false;
+    attempt->mechanism = "HTTP-Certificate";
+    attempt->user = certificate_subject(attempt);
+    problem = http_certificate_verify(certificate, certificates, listener);
+    if (problem != NULL)
+        refuse_attempt(attempt, problem, "the client certificate is not trusted; the broker's log says why");
+    return problem == NULL;
+}
+
+static void map_certificate(struct attempt *attempt)
+{
+    const struct http_call *call = &attempt->exchange->call;
+    struct buf name;
+
+    buf_init(&name, NAME_BYTES_MAX);
+    if (!str_is_null(attempt->user) &&
+        certificates_user(call->admin->api->certificates, attempt->rules->listener, attempt->user, &name) ==
+            PST_OK &&
+        login_may_be_called(buf_view(&name)))
+        attempt->principal = principal_new(STR_LITERAL("User"), buf_view(&name), call->principal->host);
+    if (attempt->principal == NULL)
+        refuse_attempt(attempt, "no rule of ssl.principal.mapping.rules matches the subject",
+                       "the client certificate names no user; see ssl.principal.mapping.rules");
+    buf_free(&name);
+}
+
+static bool has_scheme(const char *authorization, const char *scheme, struct str *ret_rest)
+{
+    size_t length = strlen(scheme);
+
+    if (strncasecmp(authorization, scheme, length) != 0 || authorization[length] != ' ')
+        return false;
+    while (authorization[length] == ' ')
+        length++;
+    *ret_rest = str_of(authorization + length);
+    return true;
+}
+
+static void check_basic(struct attempt *attempt, struct str encoded)
+{
+    const struct http_call *call = &attempt->exchange->call;
+    char *text = arena_str_dup(attempt->arena, encoded);
+    const char *colon = NULL;
+    const char *refusal = "the Authorization header is not USER:PASSWORD in base64";
+    size_t length;
+
+    attempt->mechanism = "HTTP-Basic";
+    if (text != NULL && base64_decode(text, encoded.length, &length))
+        colon = memchr(text, ':', length);
+    if (colon != NULL) {
+        attempt->user = str_of_bytes(text, (size_t)(colon - text));
+        attempt->principal = logins_check_password(
+            call->admin->api->logins, attempt->rules->listener, attempt->user,
+            str_of_bytes(colon + 1, length - attempt->user.length - 1), call->principal->host, &refusal);
+    }
+    if (attempt->principal == NULL)
+        refuse_attempt(attempt, refusal, "wrong user name or password");
+}
+
+static void check_bearer(struct attempt *attempt, struct str token)
+{
+    const struct http_call *call = &attempt->exchange->call;
+    const char *refusal = NULL;
+
+    attempt->mechanism = "HTTP-Bearer";
+    attempt->principal = logins_check_token(call->admin->api->logins, attempt->rules->listener, token,
+                                            call->principal->host, attempt->arena, &refusal);
+    if (attempt->principal == NULL)
+        refuse_attempt(attempt, refusal, "the token is not valid; the broker's log says why");
+}
+
+static void check_authorization(struct attempt *attempt, const char *authorization)
+{
+    struct str rest;
+
+    attempt->checked_login = true;
+    if (has_scheme(authorization, "Basic", &rest))
+        check_basic(attempt, rest);
+    else if (has_scheme(authorization, "Bearer", &rest))
+        check_bearer(attempt, rest);
+    else
+        refuse_attempt(attempt, "the Authorization header is neither Basic nor Bearer",
+                       "log in with Authorization: Basic or Bearer");
+}
+
+static bool uses_sasl(const struct http_exchange *exchange)
+{
+    return logins_of_listener(exchange->call.admin->api->logins, exchange->server->login_rules.listener)
+        ->needed;
+}
+
+/* A listener without SASL ignores the Authorization header, which a proxy with a login of its own passes on.
+ */
+static struct attempt authenticate(const struct http_exchange *exchange, struct arena *arena)
+{
+    const char *const needs_certificate =
+        "this broker requires a client certificate, at penstock.http.listener=https://HOST:PORT";
+    const struct http_login_rules *rules = &exchange->server->login_rules;
+    struct attempt attempt = {.exchange = exchange, .rules = rules, .arena = arena, .mechanism = "none"};
+    bool has_login = uses_sasl(exchange) && exchange->authorization != NULL;
+    bool is_certified;
+
+    if (rules->https_client_auth == TLS_CLIENT_AUTH_REQUIRED && exchange->certificate == NULL)
+        refuse_attempt(&attempt, "no client certificate", needs_certificate);
+    check_certificate(&attempt, rules->https_client_auth, exchange->server->certificates, 0);
+    if (attempt.refusal != NULL)
+        return attempt;
+    is_certified = check_certificate(&attempt, rules->listener_client_auth,
+                                     exchange->call.admin->api->certificates, rules->listener);
+    if (attempt.refusal != NULL)
+        return attempt;
+    if (rules->listener_client_auth == TLS_CLIENT_AUTH_REQUIRED && !is_certified &&
+        (has_login || !rules->allows_anonymous))
+        refuse_attempt(&attempt, "no client certificate", needs_certificate);
+    else if (has_login)
+        check_authorization(&attempt, exchange->authorization);
+    else if (is_certified && !uses_sasl(exchange))
+        map_certificate(&attempt);
+    return attempt;
+}
+
+/* ---- requests without credentials ---- */
+
+static bool is_local(const struct http_exchange *exchange)
+{
+    char host[PEER_HOST_BYTES];
+
+    snprintf(host, sizeof host, "%.*s", STR_FORMAT(exchange->call.principal->host));
+    return !exchange->proxied && listener_host_is_loopback(host);
+}
+
+static bool may_be_anonymous_here(const struct http_exchange *exchange)
+{
+    return is_local(exchange) || OPTION_NOW(exchange->call.options, http_anonymous) ||
+           (exchange->call.route->audience == HTTP_FOR_SCRAPERS &&
+            exchange->server->login_rules.allows_remote_anonymous);
+}
+
+static bool is_known_host(const struct http_exchange *exchange)
+{
+    const struct listener_addresses *advertised = exchange->call.admin->api->advertised;
+
+    for (unsigned i = 0; i < advertised->count; i++) {
+        if (http_host_is_known(exchange->host, "", advertised->at[i].host))
+            return true;
+    }
+    return http_host_is_known(exchange->host, exchange->call.options->http_hosts, exchange->server->machine);
+}
+
+/* 401 makes a browser ask for a password, which cannot replace a certificate. */
+static void respond_refused(struct http_exchange *exchange, bool wants_login, const char *advice)
+{
+    if (wants_login)
+        http_header(&exchange->call, "WWW-Authenticate", "Basic realm=\"penstock\", charset=\"UTF-8\"");
+    http_problem(&exchange->call, wants_login ? 401 : 403, NULL, NULL,
+                 "%s (HTTP authenticates as listener %s does)", advice,
+                 exchange->server->login_rules.listener_name);
+}
+
+static bool admit_anonymous(struct http_exchange *exchange)
+{
+    struct http_call *call = &exchange->call;
+    struct audit_text host;
+
+    if (!exchange->server->login_rules.allows_anonymous ||
+        (!may_be_anonymous_here(exchange) && uses_sasl(exchange))) {
+        respond_refused(exchange, true, "log in with a user name and password, or a token");
+    } else if (!may_be_anonymous_here(exchange)) {
+        http_problem(call, 403, NULL, NULL,
+                     "without a login this is served only to the broker's own machine%s; set "
+                     "penstock.http.anonymous=true to serve everybody who reaches this address",
+                     exchange->proxied ? ", and not through a proxy" : "");
+    } else if (!is_known_host(exchange)) {
+        LOG_WARN("http.refused",
+                 "peer=%s host=\"%s\" reason=\"unknown name; if it is this broker's, add it to "
+                 "penstock.http.hosts\"",
+                 exchange->peer, audit_escape(str_of(exchange->host), &host));
+        http_problem(call, 421, NULL, NULL,
+                     "this broker is not known as '%.*s'; if that is its name, add it to penstock.http.hosts",
+                     STR_FORMAT(http_host_name(str_of(exchange->host))));
+    } else {
+        return true;
+    }
+    return false;
+}
+
+/* ---- for the server and its handlers ---- */
+
+static void log_attempt(const struct attempt *attempt)
+{
+    audit_login_refused(attempt->exchange->peer, attempt->mechanism, attempt->user, str_of(attempt->refusal));
+}
+
+bool http_login(struct http_call *call)
+{
+    struct http_exchange *exchange = CONTAINER_OF(call, struct http_exchange, call);
+    struct attempt attempt = authenticate(exchange, call->arena);
+
+    if (attempt.refusal != NULL) {
+        log_attempt(&attempt);
+        http_answer_late(call);
+        respond_refused(exchange, attempt.checked_login, attempt.advice);
+        return false;
+    }
+    if (attempt.principal == NULL)
+        return admit_anonymous(exchange);
+    principal_unref(call->principal);
+    call->principal = attempt.principal;
+    return true;
+}
+
+bool http_login_is_still_valid(struct http_call *call)
+{
+    struct http_exchange *exchange = CONTAINER_OF(call, struct http_exchange, call);
+    struct attempt attempt = authenticate(exchange, call->arena);
+
+    if (attempt.refusal != NULL) {
+        log_attempt(&attempt);
+        return false;
+    }
+    if (attempt.principal == NULL)
+        return may_be_anonymous_here(exchange);
+    principal_unref(attempt.principal);
+    return true;
+}

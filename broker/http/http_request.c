@@ -1,0 +1,397 @@
+/* From libevent's request to a running handler: guards, routing, and the pools of threads. */
+#include "broker/http/admin.h"
+#include "broker/http/http_guard.h"
+#include "broker/http/http_internal.h"
+#include "broker/http/http_quota.h"
+#include "broker/http/http_tls.h"
+#include "common/os/clock.h"
+
+#include <event2/buffer.h>
+#include <event2/bufferevent.h>
+#include <event2/bufferevent_ssl.h>
+#include <event2/event.h>
+#include <event2/http_struct.h>
+#include <event2/keyvalq_struct.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#define REASON_BYTES_MAX 1024
+#define ANSWER_BYTES_MAX (256u << 20) /* metrics of a million partitions */
+#define ARENA_BYTES_MAX  (64u << 20)
+
+#define API_REQUESTS_MAX 48u
+#define SCRAPES_MAX      16u
+#define SEARCHES_MAX     32u
+#define FOLLOWERS_MAX    64u
+
+_Static_assert(API_REQUESTS_MAX + SCRAPES_MAX + SEARCHES_MAX + FOLLOWERS_MAX < HTTP_CONNECTIONS_MAX,
+               "a health probe must find a connection that can be closed for it");
+
+/* Threads are started when they are first needed.  Searches mostly wait, so each has its own thread;
+ * search_turns.h limits how many of them read at once. */
+static const struct {
+    unsigned threads_max;
+    unsigned requests_max;
+    const char *what;
+} pool_limits[HTTP_POOLS] = {
+    [HTTP_ON_WORKER] = {8, API_REQUESTS_MAX, "API requests"},
+    [HTTP_ON_SCRAPER] = {2, SCRAPES_MAX, "requests for metrics"},
+    [HTTP_ON_SEARCHER] = {SEARCHES_MAX, SEARCHES_MAX, "searches"},
+    [HTTP_ON_FOLLOWER] = {FOLLOWERS_MAX, FOLLOWERS_MAX, "searches that follow a topic"},
+};
+
+/* ---- the life of a request ---- */
+
+void http_exchange_free(struct http_exchange *exchange)
+{
+    if (exchange->late_event != NULL) {
+        event_free(exchange->late_event);
+        list_remove(&exchange->late_link);
+    }
+    http_certificate_free(exchange->certificate);
+    principal_unref(exchange->call.principal);
+    buf_free(&exchange->call.answer);
+    arena_free(exchange->call.arena);
+    free(exchange);
+}
+
+static struct bufferevent *socket_of(struct evhttp_request *request)
+{
+    return evhttp_connection_get_bufferevent(evhttp_request_get_connection(request));
+}
+
+void http_exchange_handled(struct http_exchange *exchange)
+{
+    if (exchange->pool != NULL)
+        exchange->pool->requests--;
+    exchange->pool = NULL;
+    if (exchange->request != NULL)
+        http_connections_set_phase(exchange->server->connections, socket_of(exchange->request), HTTP_SENDING);
+}
+
+static void on_response_sent(struct evhttp_request *request, void *arg)
+{
+    const struct http_server *server = arg;
+
+    http_connections_set_phase(server->connections, socket_of(request), HTTP_RECEIVING);
+}
+
+static void on_client_left(struct evhttp_connection *connection, void *arg)
+{
+    struct http_exchange *exchange = arg;
+
+    (void)connection;
+    /* libevent detaches a request that has no complete response yet, and leaves it to us */
+    if (evhttp_request_get_connection(exchange->request) == NULL)
+        evhttp_request_free(exchange->request);
+    exchange->request = NULL;
+    pthread_mutex_lock(&exchange->server->lock);
+    exchange->gone = true;
+    pthread_cond_broadcast(&exchange->server->moved);
+    pthread_mutex_unlock(&exchange->server->lock);
+}
+
+/* Whether changes are switched off, whoever asks. */
+static bool may_run(struct http_call *call)
+{
+    if (call->route->method == HTTP_GET || OPTION_NOW(call->options, http_write))
+        return true;
+    http_problem(call, 403, NULL, NULL, "nothing is changed by HTTP here: penstock.http.write is false");
+    return false;
+}
+
+/* A misspelt filter would otherwise match every record.  Names that begin with "_" defeat caches. */
+static bool check_parameters(struct http_call *call)
+{
+    struct str known = str_of(call->route->parameters);
+    struct str name = http_query_find(&call->query, "name");
+
+    if (str_is_null(known))
+        return true;
+    for (unsigned i = 0; i < call->query.count; i++) {
+        struct str given = call->query.at[i].name;
+
+        if (given.length == 0 || given.at[0] == '_' || str_list_has(known, given))
+            continue;
+        http_problem(call, 400, NULL, given.at, "unknown parameter '%.100s'; this route takes %s", given.at,
+                     known.length == 0 ? "none" : known.at);
+        return false;
+    }
+    if (str_is_null(name))
+        return true;
+    if (!str_equal_text(call->values[0], "-")) {
+        http_problem(call, 400, NULL, "name", "with the parameter name, the path must have - for the name");
+        return false;
+    }
+    call->values[0] = name;
+    return true;
+}
+
+static void run_handler(struct worker_job *job)
+{
+    struct http_call *call = &CONTAINER_OF(job, struct http_exchange, job)->call;
+
+    if (http_login(call) && may_run(call) && check_parameters(call) && http_quota_begin(call))
+        call->route->handler(call);
+}
+
+/* Under the lock, so that http_server_shut sees the job or the handler no parts. */
+static bool submit(struct http_exchange *exchange, enum http_place place)
+{
+    struct http_server *server = exchange->server;
+    struct http_pool *pool = &server->pools[place];
+    bool serves;
+
+    pthread_mutex_lock(&server->lock);
+    serves = server->admin != NULL;
+    if (serves) {
+        exchange->call.admin = server->admin;
+        exchange->call.series = server->admin->series;
+        exchange->pool = pool;
+        if (++pool->requests > pool->threads && pool->threads < pool_limits[place].threads_max &&
+            workers_resize(pool->workers, pool->threads + 1) == PST_OK)
+            pool->threads++;
+        http_connections_set_phase(server->connections, socket_of(exchange->request), HTTP_HANDLING);
+        workers_submit(pool->workers, &exchange->job);
+    }
+    pthread_mutex_unlock(&server->lock);
+    return serves;
+}
+
+static void run(struct http_exchange *exchange)
+{
+    struct http_call *call = &exchange->call;
+    enum http_place place = call->route->place;
+
+    if (place == HTTP_ON_SEARCHER && http_query_flag(&call->query, "follow"))
+        place = HTTP_ON_FOLLOWER;
+    if (place == HTTP_ON_THREAD) {
+        call->route->handler(call);
+    } else if (exchange->server->pools[place].requests >= pool_limits[place].requests_max) {
+        http_header(call, "Retry-After", "5");
+        http_problem(call, 429, NULL, NULL, "%u %s are running; try again when one has ended",
+                     pool_limits[place].requests_max, pool_limits[place].what);
+    } else if (!submit(exchange, place)) {
+        http_header(call, "Retry-After", "1");
+        http_problem(call, 503, NULL, NULL,
+                     "the daemon is starting or stopping; /health/ready says how far it is");
+    }
+}
+
+/* ---- from libevent's request to ours ---- */
+
+static enum http_method method_of(const struct evhttp_request *request)
+{
+    switch (evhttp_request_get_command(request)) {
+    case EVHTTP_REQ_GET:
+    case EVHTTP_REQ_HEAD:
+        return HTTP_GET;
+    case EVHTTP_REQ_POST:
+        return HTTP_POST;
+    case EVHTTP_REQ_PATCH:
+        return HTTP_PATCH;
+    case EVHTTP_REQ_DELETE:
+        return HTTP_DELETE;
+    default:
+        return 0;
+    }
+}
+
+/* The routes of the path; *ret_methods: all that it has. */
+static const struct http_route *find_route(struct http_exchange *exchange, struct str path,
+                                           enum http_method method, unsigned *ret_methods)
+{
+    const struct http_settings *settings = &exchange->server->settings;
+
+    *ret_methods = 0;
+    for (unsigned i = 0; i < settings->route_count; i++) {
+        const struct http_route *route = &settings->routes[i];
+
+        if (!http_path_fits(path, route->path, exchange->call.arena, exchange->call.values))
+            continue;
+        *ret_methods |= route->method;
+        if (route->method == method)
+            return route;
+    }
+    return NULL;
+}
+
+static void refuse_method(struct http_call *call, unsigned methods)
+{
+    char allowed[64];
+
+    snprintf(allowed, sizeof allowed, "%s%s%s%s", (methods & HTTP_GET) != 0 ? "GET, HEAD, " : "",
+             (methods & HTTP_POST) != 0 ? "POST, " : "", (methods & HTTP_PATCH) != 0 ? "PATCH, " : "",
+             (methods & HTTP_DELETE) != 0 ? "DELETE, " : "");
+    allowed[strlen(allowed) - 2] = '\0';
+    http_header(call, "Allow", allowed);
+    http_problem(call, 405, NULL, NULL, "this path takes %s", allowed);
+}
+
+static bool has_header(const struct evkeyvalq *headers, const char *name, const char *value)
+{
+    const char *found = evhttp_find_header(headers, name);
+
+    return found != NULL && strcasecmp(found, value) == 0;
+}
+
+/* A client can add these marks, but cannot remove those of a proxy.  With only proxy_pass, nginx adds no
+ * header, but sends HTTP/1.0 with "Connection: close", which browsers, curl and scrapers never do. */
+static bool is_proxied(struct evhttp_request *request)
+{
+    static const char *const marks[] = {"Forwarded",         "X-Forwarded-For", "X-Forwarded-Host",
+                                        "X-Forwarded-Proto", "X-Real-IP",       "Via"};
+    const struct evkeyvalq *headers = evhttp_request_get_input_headers(request);
+
+    for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++) {
+        if (evhttp_find_header(headers, marks[i]) != NULL)
+            return true;
+    }
+    return request->major == 1 && request->minor == 0 && has_header(headers, "Connection", "close");
+}
+
+static struct http_head read_head(const struct http_exchange *exchange, bool has_body)
+{
+    struct evkeyvalq *headers = evhttp_request_get_input_headers(exchange->request);
+
+    return (struct http_head){.changes = method_of(exchange->request) != HTTP_GET,
+                              .encrypted = exchange->server->certificates != NULL ||
+                                           has_header(headers, "X-Forwarded-Proto", "https"),
+                              .has_body = has_body,
+                              .host = evhttp_find_header(headers, "Host"),
+                              .origin = evhttp_find_header(headers, "Origin"),
+                              .fetch_site = evhttp_find_header(headers, "Sec-Fetch-Site"),
+                              .content_type = evhttp_find_header(headers, "Content-Type")};
+}
+
+static bool copy_body(struct http_exchange *exchange)
+{
+    struct evbuffer *input = evhttp_request_get_input_buffer(exchange->request);
+    size_t length = evbuffer_get_length(input);
+    char *body = arena_alloc(exchange->call.arena, length + 1);
+
+    if (body == NULL || evbuffer_remove(input, body, length) != (ev_ssize_t)length)
+        return false;
+    body[length] = '\0';
+    exchange->call.body = str_of_bytes(body, length);
+    return true;
+}
+
+static void put_common_headers(struct evhttp_request *request)
+{
+    static const struct {
+        const char *name;
+        const char *value;
+    } common[] = {
+        {"Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; img-src "
+                                    "'self'; connect-src 'self'; base-uri "
+                                    "'none'; form-action 'none'; frame-ancestors 'none'; "
+                                    "require-trusted-types-for 'script'; trusted-types "
+                                    "'none'"},
+        {"X-Content-Type-Options", "nosniff"},
+        {"Referrer-Policy", "no-referrer"},
+        {"Cross-Origin-Resource-Policy", "same-origin"},
+        {"X-Frame-Options", "DENY"},
+        {"Cache-Control", "no-store"},
+    };
+
+    for (size_t i = 0; i < sizeof common / sizeof common[0]; i++)
+        evhttp_add_header(evhttp_request_get_output_headers(request), common[i].name, common[i].value);
+}
+
+/* Passes the guards, finds the route and runs it. */
+static void serve(struct http_exchange *exchange)
+{
+    struct http_call *call = &exchange->call;
+    struct evhttp_request *request = exchange->request;
+    struct evkeyvalq *headers = evhttp_request_get_input_headers(request);
+    const char *encoding = evhttp_find_header(headers, "Accept-Encoding");
+    struct http_head head =
+        read_head(exchange, evbuffer_get_length(evhttp_request_get_input_buffer(request)) > 0);
+    struct str target = str_of(evhttp_request_get_uri(request));
+    const char *question = memchr(target.at, '?', target.length);
+    struct str path = question == NULL ? target : str_of_bytes(target.at, (size_t)(question - target.at));
+    unsigned methods;
+    struct buf detail;
+    int refused;
+
+    exchange->takes_gzip = encoding != NULL && strstr(encoding, "gzip") != NULL;
+    exchange->authorization =
+        arena_str_dup(call->arena, str_of(evhttp_find_header(headers, "Authorization")));
+    exchange->host = arena_str_dup(call->arena, str_of(head.host));
+    exchange->proxied = is_proxied(request);
+    exchange->head_only = evhttp_request_get_command(request) == EVHTTP_REQ_HEAD;
+    call->if_none_match =
+        str_of(arena_str_dup(call->arena, str_of(evhttp_find_header(headers, "If-None-Match"))));
+    buf_init(&detail, REASON_BYTES_MAX);
+    refused = http_guard(&head, exchange->server->settings.options->http_hosts, &detail);
+    if (refused != 0) {
+        http_problem(call, refused, NULL, NULL, "%.*s", STR_FORMAT(buf_view(&detail)));
+        buf_free(&detail);
+        return;
+    }
+    buf_free(&detail);
+    call->route = find_route(exchange, path, method_of(request), &methods);
+    if (call->route == NULL && methods != 0)
+        refuse_method(call, methods);
+    else if (call->route == NULL)
+        http_problem(call, 404, NULL, NULL, "there is nothing at this path");
+    else if (question != NULL &&
+             !http_query_parse(str_of_bytes(question + 1, target.length - path.length - 1), call->arena,
+                               &call->query))
+        http_problem(call, 400, NULL, NULL, "the part after '?' is not well formed");
+    else if (!copy_body(exchange))
+        http_problem(call, 500, NULL, NULL, "out of memory");
+    else
+        run(exchange);
+}
+
+/* `ret_host` is in the form that ACLs have. */
+static void find_peer(struct bufferevent *socket, char ret_peer[PEER_TEXT_BYTES],
+                      char ret_host[PEER_HOST_BYTES])
+{
+    struct sockaddr_storage peer = {0};
+    socklen_t length = sizeof peer;
+
+    (void)getpeername(bufferevent_getfd(socket), (struct sockaddr *)&peer, &length); /* it may be gone */
+    peer_text(&peer, ret_peer);
+    peer_host(&peer, ret_host);
+}
+
+void http_on_request(struct evhttp_request *request, void *arg)
+{
+    struct http_server *server = arg;
+    struct evhttp_connection *connection = evhttp_request_get_connection(request);
+    const struct ssl_st *session = bufferevent_openssl_get_ssl(socket_of(request));
+    struct http_exchange *exchange = calloc(1, sizeof *exchange);
+    struct arena *arena = arena_new(ARENA_BYTES_MAX);
+    char peer[PEER_TEXT_BYTES], host[PEER_HOST_BYTES];
+
+    http_connections_set_phase(server->connections, socket_of(request), HTTP_SENDING);
+    evhttp_request_set_on_complete_cb(request, on_response_sent, server);
+    find_peer(socket_of(request), peer, host);
+    if (exchange != NULL)
+        exchange->call.principal = principal_new(STR_LITERAL("User"), STR_LITERAL("ANONYMOUS"), str_of(host));
+    if (exchange == NULL || arena == NULL || exchange->call.principal == NULL) {
+        arena_free(arena);
+        free(exchange);
+        evhttp_send_error(request, HTTP_INTERNAL, NULL);
+        return;
+    }
+    exchange->server = server;
+    exchange->begun_us = clock_monotonic_us(&real_clock);
+    exchange->request = request;
+    exchange->certificate = session == NULL ? NULL : http_certificate_of(session);
+    memcpy(exchange->peer, peer, sizeof peer);
+    exchange->job.run = run_handler;
+    exchange->call.arena = arena;
+    exchange->call.health = server->settings.health;
+    exchange->call.options = server->settings.options;
+    list_init(&exchange->late_link);
+    buf_init(&exchange->call.answer, ANSWER_BYTES_MAX);
+    evhttp_connection_set_closecb(connection, on_client_left, exchange);
+    put_common_headers(request);
+    serve(exchange);
+    evbuffer_drain(evhttp_request_get_input_buffer(request), SIZE_MAX); /* the body of a refused request */
+}

@@ -1,0 +1,254 @@
+#include "broker/log/compaction/batch_filter.h"
+#include "protocol/record_batch_builder.h"
+
+#include <stdlib.h>
+
+struct batch_filter {
+    struct batch_filter_settings settings;
+    struct record_batch_builder *builder;
+    struct record *kept; /* of the batch at hand; views into its walker */
+    unsigned kept_count;
+    unsigned kept_capacity;
+    struct record_header *headers; /* of the record at hand */
+    int32_t header_capacity;
+};
+
+/* What is to be done with the batch as a whole. */
+struct verdict {
+    bool discard_records;
+    bool idle_marker; /* of a transaction without data: its time to live begins */
+    bool keep_empty;
+};
+
+static int by_producer_id(const void *a, const void *b)
+{
+    int64_t left = ((const struct log_producer *)a)->producer_id;
+    int64_t right = ((const struct log_producer *)b)->producer_id;
+
+    return (left > right) - (left < right);
+}
+
+struct batch_filter *batch_filter_new(const struct batch_filter_settings *settings)
+{
+    struct batch_filter *filter = calloc(1, sizeof *filter);
+
+    if (filter == NULL)
+        return NULL;
+    filter->settings = *settings;
+    if (settings->producer_count > 0)
+        qsort(settings->producers, settings->producer_count, sizeof *settings->producers, by_producer_id);
+    filter->builder = record_batch_builder_new();
+    if (filter->builder == NULL) {
+        free(filter);
+        return NULL;
+    }
+    return filter;
+}
+
+void batch_filter_free(struct batch_filter *filter)
+{
+    if (filter == NULL)
+        return;
+    record_batch_builder_free(filter->builder);
+    free(filter->kept);
+    free(filter->headers);
+    free(filter);
+}
+
+static bool is_control(const struct record_batch_info *info)
+{
+    return (info->attributes & RECORD_BATCH_CONTROL) != 0;
+}
+
+static bool horizon_passed(const struct batch_filter *filter, const struct record_batch_info *info)
+{
+    return (info->attributes & RECORD_BATCH_DELETE_HORIZON) != 0 &&
+           info->base_timestamp_ms <= filter->settings.now_ms;
+}
+
+/* The newest batch of an active producer says its last sequence, or, a marker, its epoch. */
+static bool is_last_of_producer(const struct batch_filter *filter, const struct record_batch_info *info)
+{
+    struct log_producer key = {.producer_id = info->producer_id};
+    const struct log_producer *producer = NULL;
+
+    if (info->producer_id >= 0 && filter->settings.producer_count > 0)
+        producer = bsearch(&key, filter->settings.producers, filter->settings.producer_count, sizeof key,
+                           by_producer_id);
+    if (producer == NULL)
+        return false;
+    if (producer->last_offset >= 0)
+        return info->last_offset == producer->last_offset;
+    return is_control(info) && info->producer_epoch == producer->producer_epoch;
+}
+
+static enum pst_status judge_batch(const struct batch_filter *filter, const uint8_t *bytes,
+                                   const struct record_batch_info *info, struct txn_index *index,
+                                   struct verdict *ret)
+{
+    enum pst_status status;
+    bool discard = false;
+
+    if (is_control(info)) {
+        status = cleaned_txns_marker(filter->settings.txns, bytes, info, index, &discard);
+        ret->idle_marker = discard;
+        ret->discard_records = discard && horizon_passed(filter, info);
+    } else {
+        status = cleaned_txns_data(filter->settings.txns, info, &discard);
+        ret->idle_marker = false;
+        ret->discard_records = discard;
+    }
+    ret->keep_empty =
+        is_last_of_producer(filter, info) || info->last_offset + 1 == filter->settings.round_end;
+    return status;
+}
+
+static bool stays(const struct batch_filter *filter, const struct record_batch_info *info,
+                  const struct record *record)
+{
+    if (is_control(info) || record->offset >= filter->settings.keys_end)
+        return true;
+    if (str_is_null(record->key) || record->offset < key_map_get(filter->settings.keys, record->key))
+        return false;
+    return !str_is_null(record->value) || !horizon_passed(filter, info);
+}
+
+static enum pst_status keep_record(struct batch_filter *filter, const struct record *record)
+{
+    if (filter->kept_count == filter->kept_capacity) {
+        unsigned capacity = filter->kept_capacity == 0 ? 64 : filter->kept_capacity * 2;
+        struct record *kept = realloc(filter->kept, capacity * sizeof *kept);
+
+        if (kept == NULL)
+            return PST_NOMEM;
+        filter->kept = kept;
+        filter->kept_capacity = capacity;
+    }
+    filter->kept[filter->kept_count++] = *record;
+    return PST_OK;
+}
+
+static enum pst_status add_kept_record(struct batch_filter *filter, const struct record *record)
+{
+    struct str raw = record->raw_headers;
+    int32_t count = 0;
+
+    if (record->header_count > filter->header_capacity) {
+        struct record_header *headers =
+            realloc(filter->headers, (size_t)record->header_count * sizeof *headers);
+
+        if (headers == NULL)
+            return PST_NOMEM;
+        filter->headers = headers;
+        filter->header_capacity = record->header_count;
+    }
+    while (count < record->header_count && record_header_next(&raw, &filter->headers[count]))
+        count++;
+    return record_batch_builder_add_at(filter->builder, record->offset, record->timestamp_ms, record->key,
+                                       record->value, filter->headers, count);
+}
+
+/* The batch anew, of the records that stay: same offsets, producer and sequences. */
+static enum pst_status rebuild(struct batch_filter *filter, const struct record_batch_info *info,
+                               bool begin_horizon, struct buf *out)
+{
+    struct record_batch_settings settings = {
+        .codec = (enum compress_codec)(info->attributes & RECORD_BATCH_CODEC_MASK),
+        .compress_level = COMPRESS_LEVEL_DEFAULT,
+        .attributes = (uint16_t)(info->attributes & ~RECORD_BATCH_CODEC_MASK),
+        .delete_horizon_ms = info->base_timestamp_ms,
+        .base_offset = info->base_offset,
+        .leader_epoch = info->leader_epoch,
+        .producer_id = info->producer_id,
+        .producer_epoch = info->producer_epoch,
+        .base_sequence = info->base_sequence,
+        .size_max = SIZE_MAX,
+    };
+    enum pst_status status = PST_OK;
+    struct str batch;
+
+    if (begin_horizon) {
+        settings.attributes |= RECORD_BATCH_DELETE_HORIZON;
+        if (__builtin_add_overflow(filter->settings.now_ms, filter->settings.delete_retention_ms,
+                                   &settings.delete_horizon_ms))
+            settings.delete_horizon_ms = INT64_MAX;
+    }
+    record_batch_builder_reset(filter->builder, &settings);
+    for (unsigned i = 0; i < filter->kept_count && status == PST_OK; i++)
+        status = add_kept_record(filter, &filter->kept[i]);
+    if (status != PST_OK)
+        return status;
+    record_batch_builder_set_last_offset(filter->builder, info->last_offset);
+    status = record_batch_builder_finish(filter->builder, &batch);
+    if (status == PST_OK)
+        buf_append_str(out, batch);
+    return status == PST_OK ? out->status : status;
+}
+
+/* The records that stay, and whether a tombstone is among them. */
+static enum pst_status select_records(struct batch_filter *filter, struct record_walker *walker,
+                                      const struct record_batch_info *info, bool *ret_tombstone)
+{
+    struct record record;
+    enum pst_status status;
+
+    filter->kept_count = 0;
+    *ret_tombstone = false;
+    while ((status = record_walker_next(walker, &record)) == PST_OK) {
+        if (!stays(filter, info, &record))
+            continue;
+        *ret_tombstone |= str_is_null(record.value);
+        status = keep_record(filter, &record);
+        if (status != PST_OK)
+            break;
+    }
+    return status == PST_EOF ? PST_OK : status;
+}
+
+static void put_empty(const struct record_batch_info *info, struct buf *out)
+{
+    uint8_t *at = buf_reserve(out, RECORD_BATCH_HEADER_BYTES);
+
+    if (at == NULL)
+        return;
+    record_batch_write_empty(info, at);
+    out->length += RECORD_BATCH_HEADER_BYTES;
+}
+
+enum pst_status batch_filter_apply(struct batch_filter *filter, const uint8_t *bytes,
+                                   const struct record_batch_info *info, bool keep_empty,
+                                   struct txn_index *index, struct buf *out)
+{
+    struct record_walker *walker = NULL;
+    struct verdict verdict;
+    enum pst_status status = judge_batch(filter, bytes, info, index, &verdict);
+    bool begin_horizon;
+    bool tombstone = false;
+
+    if (status != PST_OK)
+        return status;
+    filter->kept_count = 0;
+    if (!verdict.discard_records) {
+        status = record_walker_open(bytes, info->size_bytes, BATCH_INFLATED_BYTES_MAX, &walker);
+        if (status == PST_OK)
+            status = select_records(filter, walker, info, &tombstone);
+    }
+    begin_horizon =
+        (tombstone || verdict.idle_marker) && (info->attributes & RECORD_BATCH_DELETE_HORIZON) == 0;
+    if (status != PST_OK)
+        goto done;
+    if (filter->kept_count == 0) {
+        if (verdict.keep_empty || keep_empty)
+            put_empty(info, out);
+    } else if (filter->kept_count == (unsigned)info->record_count && !begin_horizon) {
+        buf_append(out, bytes, info->size_bytes);
+    } else {
+        status = rebuild(filter, info, begin_horizon, out);
+    }
+    if (status == PST_OK)
+        status = out->status;
+
+done:
+    record_walker_close(walker);
+    return status;
+}

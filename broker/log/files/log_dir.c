@@ -1,0 +1,412 @@
+#include "broker/log/files/log_dir.h"
+
+#include "common/bug.h"
+#include "common/os/logger.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+struct log_dir {
+    const struct file_ops *files;
+    char *path;
+    int lock_fd;
+    bool has_meta;
+    bool can_map;
+    struct meta_properties meta;
+    void (*failed)(struct log_dir *dir, const char *text, void *arg);
+    void *failed_arg;
+    _Atomic bool offline;
+    char *_Atomic reason; /* NULL: online, or not known */
+    _Atomic bool full;    /* writer: log_dir_watch_space */
+    _Atomic bool ran_out; /* of space, since log_dir_take_no_space */
+    _Atomic bool cordoned;
+    _Atomic uint64_t deleted_bytes[LOG_DELETION_COUNT];
+    _Atomic uint64_t cold_bytes;
+    pthread_mutex_t syncs_lock;
+    struct histogram syncs;     /* since log_dir_tell_syncs; syncs_lock */
+    struct histogram all_syncs; /* syncs_lock */
+};
+
+static void explain_log_dir(char **ret_text, const char *path, const char *what, const char *why)
+{
+    if (asprintf(ret_text, "%s: %s%s%s", path, what, *why == '\0' ? "" : ": ", why) < 0)
+        *ret_text = NULL;
+}
+
+/* 0 or the errno. */
+static int make_dirs(const struct file_ops *files, const char *path)
+{
+    char *partial = str_dup(str_of(path));
+    int error = 0;
+    struct stat info;
+
+    if (partial == NULL)
+        return ENOMEM;
+    for (char *at = partial + 1; error == 0; at++) {
+        char end = *at;
+
+        if (end != '/' && end != '\0')
+            continue;
+        *at = '\0';
+        if (files->mkdir(partial, 0755) != 0 && errno != EEXIST)
+            error = errno;
+        *at = end;
+        if (end == '\0')
+            break;
+    }
+    free(partial);
+    if (error == 0 && stat(path, &info) == 0 && !S_ISDIR(info.st_mode))
+        error = EEXIST;
+    return error;
+}
+
+/* Kafka locks the same file in the same way (a record lock), so the two exclude each other.  0 or the errno;
+ * EBUSY: it is locked. */
+static int take_lock(struct log_dir *dir)
+{
+    struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    char *path;
+
+    if (asprintf(&path, "%s/.lock", dir->path) < 0)
+        return ENOMEM;
+    dir->lock_fd = dir->files->open(path, O_RDWR | O_CREAT, 0644);
+    free(path);
+    if (dir->lock_fd < 0)
+        return errno;
+    if (fcntl(dir->lock_fd, F_OFD_SETLK, &whole) == 0)
+        return 0;
+    return errno == EAGAIN || errno == EACCES ? EBUSY : errno;
+}
+
+static void explain_lock(char **ret_text, const char *path, int error)
+{
+    char lock[PATH_MAX];
+
+    snprintf(lock, sizeof lock, "%s/.lock", path);
+    if (error == EBUSY)
+        explain_log_dir(ret_text, path, "in use by another broker, which holds .lock",
+                        "stop that one, or give this one another directory");
+    else if (access(path, W_OK) == 0 && access(lock, F_OK) == 0)
+        explain_log_dir(ret_text, lock,
+                        "cannot write to it, delete it if no broker of another user runs there",
+                        strerror(error));
+    else
+        explain_log_dir(ret_text, path, "cannot write there", strerror(error));
+}
+
+static void look_at_file_system(struct log_dir *dir)
+{
+    /* These overwrite an allocated block in place; a file system that copies on write allocates again. */
+    static const unsigned long mappable[] = {0xEF53 /* ext4 */, 0x58465342 /* XFS */, 0x01021994 /* tmpfs */};
+    struct statfs info;
+
+    if (statfs(dir->path, &info) != 0)
+        return;
+    for (size_t i = 0; i < sizeof mappable / sizeof mappable[0]; i++)
+        dir->can_map |= (unsigned long)info.f_type == mappable[i];
+}
+
+enum pst_status log_dir_open(const struct file_ops *files, const char *path, struct log_dir **ret,
+                             char **ret_text)
+{
+    struct log_dir *dir = calloc(1, sizeof *dir);
+    const char *reason = "";
+    enum pst_status status = PST_NOMEM;
+    int error;
+
+    *ret_text = NULL;
+    if (dir == NULL)
+        return PST_NOMEM;
+    dir->files = files;
+    dir->lock_fd = -1;
+    pthread_mutex_init(&dir->syncs_lock, NULL);
+    dir->path = str_dup(str_of(path));
+    if (dir->path == NULL)
+        goto fail;
+    error = make_dirs(files, path);
+    if (error != 0) {
+        status = pst_status_of_errno(error);
+        explain_log_dir(ret_text, path,
+                        error == EEXIST ? "a file, not a directory" : "cannot make the directory",
+                        error == EEXIST ? "" : strerror(error));
+        goto fail;
+    }
+    error = take_lock(dir);
+    if (error != 0) {
+        status = pst_status_of_errno(error);
+        explain_lock(ret_text, path, error);
+        goto fail;
+    }
+    status = meta_properties_load(path, &dir->meta, &reason);
+    if (status != PST_OK && status != PST_NOT_FOUND) {
+        explain_log_dir(ret_text, path, META_PROPERTIES_FILE,
+                        *reason != '\0' ? reason : pst_status_text(status));
+        goto fail;
+    }
+    dir->has_meta = status == PST_OK;
+    look_at_file_system(dir);
+    *ret = dir;
+    return PST_OK;
+
+fail:
+    log_dir_close(dir);
+    return status;
+}
+
+struct log_dir *log_dir_new_failed(const char *path)
+{
+    struct log_dir *dir = calloc(1, sizeof *dir);
+
+    if (dir == NULL)
+        return NULL;
+    dir->lock_fd = -1;
+    pthread_mutex_init(&dir->syncs_lock, NULL);
+    dir->offline = true;
+    dir->path = str_dup(str_of(path));
+    if (dir->path == NULL) {
+        free(dir);
+        return NULL;
+    }
+    return dir;
+}
+
+void log_dir_close(struct log_dir *dir)
+{
+    if (dir == NULL)
+        return;
+    if (dir->lock_fd >= 0) {
+        log_dir_tell_syncs(dir);
+        dir->files->close(dir->lock_fd);
+    }
+    pthread_mutex_destroy(&dir->syncs_lock);
+    free(dir->reason);
+    free(dir->path);
+    free(dir);
+}
+
+const struct meta_properties *log_dir_meta(const struct log_dir *dir)
+{
+    return dir->has_meta ? &dir->meta : NULL;
+}
+
+enum pst_status log_dir_adopt(struct log_dir *dir, const char *cluster_id, int32_t node_id, char **ret_text)
+{
+    struct meta_properties meta = dir->meta;
+    char text[600];
+    enum pst_status status;
+
+    *ret_text = NULL;
+    if (!dir->has_meta)
+        meta = (struct meta_properties){.node_id = NO_NODE_ID};
+    if (meta.cluster_id[0] != '\0' && strcmp(meta.cluster_id, cluster_id) != 0) {
+        snprintf(text, sizeof text, "cluster %s, the others to %s; a broker serves one", meta.cluster_id,
+                 cluster_id);
+        explain_log_dir(ret_text, dir->path, "the directory belongs to", text);
+        return PST_INVALID;
+    }
+    if (meta.node_id != NO_NODE_ID && meta.node_id != node_id) {
+        snprintf(text, sizeof text,
+                 "node %d, and this broker is node %d; set node.id=%d, or give another directory",
+                 (int)meta.node_id, (int)node_id, (int)meta.node_id);
+        explain_log_dir(ret_text, dir->path, "the directory belongs to", text);
+        return PST_INVALID;
+    }
+    if (dir->has_meta && meta.version == 1 && meta.cluster_id[0] != '\0' && meta.node_id == node_id &&
+        !uuid_is_zero(&meta.directory_id))
+        return PST_OK;
+    meta.version = 1;
+    meta.node_id = node_id;
+    snprintf(meta.cluster_id, sizeof meta.cluster_id, "%s", cluster_id);
+    if (uuid_is_zero(&meta.directory_id))
+        meta.directory_id = uuid_random();
+    status = meta_properties_save(dir->files, dir->path, &meta);
+    if (status != PST_OK) {
+        explain_log_dir(ret_text, dir->path, "cannot write " META_PROPERTIES_FILE, pst_status_text(status));
+        return status;
+    }
+    dir->meta = meta;
+    dir->has_meta = true;
+    return PST_OK;
+}
+
+const char *log_dir_path(const struct log_dir *dir)
+{
+    return dir->path;
+}
+
+int log_dir_descriptor(const struct log_dir *dir)
+{
+    return dir->lock_fd;
+}
+
+struct uuid log_dir_id(const struct log_dir *dir)
+{
+    return dir->has_meta ? dir->meta.directory_id : (struct uuid){{0}};
+}
+
+void log_dir_on_failed(struct log_dir *dir, void (*failed)(struct log_dir *dir, const char *text, void *arg),
+                       void *arg)
+{
+    dir->failed = failed;
+    dir->failed_arg = arg;
+}
+
+void log_dir_fail(struct log_dir *dir, const char *text)
+{
+    if (atomic_exchange(&dir->offline, true))
+        return;
+    dir->reason = str_dup(str_of(text));
+    if (dir->failed != NULL)
+        dir->failed(dir, text, dir->failed_arg);
+}
+
+const char *log_dir_reason(const struct log_dir *dir)
+{
+    return dir->reason;
+}
+
+bool log_dir_is_offline(const struct log_dir *dir)
+{
+    return atomic_load_explicit(&dir->offline, memory_order_relaxed);
+}
+
+bool log_dir_can_map(const struct log_dir *dir)
+{
+    return dir->can_map;
+}
+
+enum pst_status log_dir_space(const struct log_dir *dir, int64_t *ret_total_bytes, int64_t *ret_free_bytes)
+{
+    struct statvfs info;
+
+    if (statvfs(dir->path, &info) != 0)
+        return PST_IO;
+    *ret_total_bytes = (int64_t)info.f_blocks * (int64_t)info.f_frsize;
+    *ret_free_bytes = (int64_t)info.f_bavail * (int64_t)info.f_frsize;
+    return PST_OK;
+}
+
+void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned percent_max)
+{
+    bool was_full = dir->full;
+    int64_t total_bytes;
+    int64_t free_bytes;
+
+    if (log_dir_space(dir, &total_bytes, &free_bytes) != PST_OK)
+        return;
+    if (reserve_bytes > total_bytes / 100 * percent_max)
+        reserve_bytes = total_bytes / 100 * percent_max;
+    if (!was_full && free_bytes < reserve_bytes) {
+        LOG_ERROR("log.dir.full", "dir=%s free_bytes=%" PRId64 " reserve_bytes=%" PRId64, dir->path,
+                  free_bytes, reserve_bytes);
+        dir->full = true;
+    } else if (was_full && free_bytes >= reserve_bytes + reserve_bytes / 10) {
+        LOG_INFO("log.dir.space", "dir=%s free_bytes=%" PRId64, dir->path, free_bytes);
+        dir->full = false;
+    }
+}
+
+void log_dir_note_no_space(struct log_dir *dir)
+{
+    if (dir != NULL)
+        atomic_store(&dir->ran_out, true);
+}
+
+bool log_dir_take_no_space(struct log_dir *dir)
+{
+    return atomic_exchange(&dir->ran_out, false);
+}
+
+bool log_dir_is_full(const struct log_dir *dir)
+{
+    return atomic_load_explicit(&dir->full, memory_order_relaxed);
+}
+
+void log_dir_set_cordoned(struct log_dir *dir, bool cordoned)
+{
+    atomic_store_explicit(&dir->cordoned, cordoned, memory_order_relaxed);
+}
+
+bool log_dir_is_cordoned(const struct log_dir *dir)
+{
+    return atomic_load_explicit(&dir->cordoned, memory_order_relaxed);
+}
+
+void log_dir_note_deleted(struct log_dir *dir, enum log_deletion reason, int64_t size_bytes)
+{
+    if (dir != NULL)
+        dir->deleted_bytes[reason] += (uint64_t)size_bytes;
+}
+
+uint64_t log_dir_deleted_bytes(const struct log_dir *dir, enum log_deletion reason)
+{
+    return dir->deleted_bytes[reason];
+}
+
+_Atomic uint64_t *log_dir_cold_bytes(struct log_dir *dir)
+{
+    return dir == NULL ? NULL : &dir->cold_bytes;
+}
+
+void log_dir_note_sync(struct log_dir *dir, int64_t duration_us)
+{
+    pthread_mutex_lock(&dir->syncs_lock);
+    histogram_add(&dir->syncs, duration_us);
+    histogram_add(&dir->all_syncs, duration_us);
+    pthread_mutex_unlock(&dir->syncs_lock);
+}
+
+void log_dir_syncs(struct log_dir *dir, struct histogram *ret)
+{
+    pthread_mutex_lock(&dir->syncs_lock);
+    *ret = dir->all_syncs;
+    pthread_mutex_unlock(&dir->syncs_lock);
+}
+
+void log_dir_tell_syncs(struct log_dir *dir)
+{
+    uint64_t half_us, most_us;
+
+    pthread_mutex_lock(&dir->syncs_lock);
+    half_us = histogram_percentile(&dir->syncs, 50);
+    most_us = histogram_percentile(&dir->syncs, 99);
+    if (dir->syncs.count > 0)
+        LOG_INFO("log.flushes",
+                 "dir=%s count=%" PRIu64 " p50_us=%" PRIu64 " p99_us=%" PRIu64 " max_us=%" PRIu64, dir->path,
+                 dir->syncs.count, half_us, most_us, dir->syncs.max_us);
+    dir->syncs = (struct histogram){.count = 0};
+    pthread_mutex_unlock(&dir->syncs_lock);
+}
+
+char *log_dir_aside(const char *path, const char *ending)
+{
+    const char *slash = strrchr(path, '/');
+    const char *name = slash == NULL ? path : slash + 1;
+    const char *dash = strrchr(name, '-');
+    struct uuid uuid = uuid_random();
+    char hex[2 * sizeof uuid.bytes + 1];
+    size_t topic_max;
+    char *aside;
+
+    BUG_ON(dash == NULL);
+    for (size_t i = 0; i < sizeof uuid.bytes; i++)
+        snprintf(hex + 2 * i, 3, "%02x", uuid.bytes[i]);
+    topic_max = NAME_MAX - strlen(dash) - 1 - strlen(hex) - strlen(ending);
+    if ((size_t)(dash - name) < topic_max)
+        topic_max = (size_t)(dash - name);
+    if (asprintf(&aside, "%.*s%.*s%s.%s%s", (int)(name - path), path, (int)topic_max, name, dash, hex,
+                 ending) < 0)
+        return NULL;
+    return aside;
+}

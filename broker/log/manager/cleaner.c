@@ -1,0 +1,347 @@
+#include "broker/log/manager/cleaner.h"
+
+#include "broker/log/compaction/compaction.h"
+#include "broker/log/manager/log_manager_internal.h"
+#include "broker/log/repair.h"
+#include "common/meter/pace.h"
+#include "common/os/logger.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define LOAD_MIN 0.01
+#define LOAD_MAX 0.99
+
+struct cleaner_thread {
+    struct worker_job job;
+    struct cleaner *cleaner;
+    bool busy; /* cleaner's mutex */
+};
+
+struct cleaner {
+    struct log_manager *manager;
+    struct workers *workers;
+    int64_t last_ms; /* cleaner_tick's: of the last look */
+    _Atomic bool stopping;
+    _Atomic uint64_t read_bytes; /* since the start */
+    _Atomic uint64_t written_bytes;
+    _Atomic unsigned waiting; /* logs that asked for compaction at the last look */
+    pthread_mutex_t mutex;
+    pthread_cond_t stopped;
+    struct cleaner_settings settings; /* mutex */
+    struct pace pace;                 /* mutex */
+    struct cleaner_thread threads[CLEANER_THREADS_MAX];
+};
+
+/* ---- speed ---- */
+
+/* Waits are taken when they are worth it, and cut into steps that notice the end. */
+#define WAIT_US_MIN  20000
+#define WAIT_STEP_NS 10000000
+
+struct cleaning {
+    struct cleaner *cleaner;
+    struct log *log;
+};
+
+/* Under the mutex. */
+static bool cleaner_is_ahead(struct cleaner *cleaner, uint64_t bytes)
+{
+    return pace_wait_us(&cleaner->pace, clock_monotonic_us(cleaner->manager->env.clock), bytes,
+                        cleaner->settings.io_bytes_per_second) > WAIT_US_MIN;
+}
+
+static void cleaner_used_disk(void *arg, uint64_t bytes)
+{
+    const struct cleaning *cleaning = arg;
+    struct cleaner *cleaner = cleaning->cleaner;
+
+    pthread_mutex_lock(&cleaner->mutex);
+    while (cleaner_is_ahead(cleaner, bytes) && !cleaner->stopping && !log_compaction_stopped(cleaning->log)) {
+        struct timespec step;
+
+        clock_gettime(CLOCK_REALTIME, &step); /* what a condition variable counts by */
+        step.tv_nsec += WAIT_STEP_NS;
+        if (step.tv_nsec >= 1000000000) {
+            step.tv_nsec -= 1000000000;
+            step.tv_sec++;
+        }
+        pthread_cond_timedwait(&cleaner->stopped, &cleaner->mutex, &step);
+        bytes = 0;
+    }
+    pthread_mutex_unlock(&cleaner->mutex);
+}
+
+/* ---- choosing ---- */
+
+/* Once for each start: all logs are looked at every few seconds. */
+static void tell_future(struct manager_log *entry, const struct log_dirt *dirt)
+{
+    if (dirt->future && !atomic_exchange(&entry->future_told, true))
+        LOG_WARN("log.compaction.future",
+                 "path=%s offset=%" PRId64
+                 " reason=\"min.compaction.lag.ms counts from stamps in the future\"",
+                 log_path(entry->log), dirt->end);
+}
+
+/* Whether the log asks for a compaction. */
+static bool look_at_dirt(const struct cleaner *cleaner, struct manager_log *entry, struct log_dirt *dirt)
+{
+    bool asks = false;
+
+    if (log_is_compacted(entry->log) && !log_is_offline(entry->log)) {
+        log_roll_overdue(entry->log);
+        log_measure_dirt(entry->log, dirt);
+        tell_future(entry, dirt);
+        asks = log_wants_compaction(entry->log, dirt);
+    }
+    if (!asks)
+        entry->dirty_since_ms = 0;
+    else if (entry->dirty_since_ms == 0)
+        entry->dirty_since_ms = clock_monotonic_us(cleaner->manager->env.clock) / 1000;
+    return asks;
+}
+
+/* The dirtiest log that asks for compaction, held and marked; NULL: none does. */
+static struct manager_log *choose(struct cleaner *cleaner, struct log_dirt *ret_dirt)
+{
+    struct log_manager *manager = cleaner->manager;
+    struct manager_log *best = NULL;
+    unsigned waiting = 0;
+    size_t count;
+    struct manager_log **entries = log_manager_hold_all(manager, &count);
+
+    for (size_t i = 0; entries != NULL && i < count && !cleaner->stopping; i++) {
+        struct manager_log *entry = entries[i];
+        struct log_dirt dirt;
+        bool free_now;
+
+        pthread_mutex_lock(&manager->mutex);
+        if (entry->uncleanable && log_take_repaired(entry->log))
+            entry->uncleanable = false;
+        free_now = !entry->cleaning && !entry->uncleanable;
+        pthread_mutex_unlock(&manager->mutex);
+        if (free_now && look_at_dirt(cleaner, entry, &dirt)) {
+            waiting++;
+            if (best == NULL || log_dirty_ratio(&dirt) > log_dirty_ratio(ret_dirt)) {
+                best = entry;
+                *ret_dirt = dirt;
+            }
+        }
+    }
+    cleaner->waiting = waiting;
+    pthread_mutex_lock(&manager->mutex);
+    if (best != NULL && best->cleaning) /* another thread was faster: the next look sees the rest */
+        best = NULL;
+    if (best != NULL)
+        best->cleaning = true;
+    pthread_mutex_unlock(&manager->mutex);
+    for (size_t i = 0; entries != NULL && i < count; i++)
+        if (entries[i] != best)
+            log_manager_release(manager, entries[i]);
+    free(entries);
+    return best;
+}
+
+/* ---- compacting ---- */
+
+static void save_offsets(struct cleaner *cleaner)
+{
+    enum pst_status status = log_manager_write_checkpoints(cleaner->manager, CHECKPOINT_CLEANED_OFFSET);
+
+    if (status != PST_OK) /* the next start compacts once more what is compact */
+        LOG_WARN("log.compaction.checkpoint", "reason=\"%s\"", pst_status_text(status));
+}
+
+static struct cleaner_settings settings_now(struct cleaner *cleaner)
+{
+    struct cleaner_settings settings;
+
+    pthread_mutex_lock(&cleaner->mutex);
+    settings = cleaner->settings;
+    pthread_mutex_unlock(&cleaner->mutex);
+    return settings;
+}
+
+/* False: it did not work now, and would not at once. */
+static bool compact(struct cleaner *cleaner, struct manager_log *entry, const struct log_dirt *dirt)
+{
+    struct cleaning cleaning = {cleaner, entry->log};
+    struct cleaner_settings all = settings_now(cleaner);
+    struct compaction_settings settings = {
+        .key_map_bytes = all.key_map_bytes / all.threads,
+        .key_map_load = all.key_map_load,
+        .io_buffer_bytes = (uint32_t)(all.io_buffer_bytes / all.threads / 2),
+        .used_disk = cleaner_used_disk,
+        .arg = &cleaning,
+    };
+    struct compaction_result result;
+    enum pst_status status = log_compact(entry->log, dirt, &settings, &result);
+
+    switch (status) {
+    case PST_OK:
+        LOG_INFO("log.compacted",
+                 "path=%s offset=%" PRId64 " read_bytes=%" PRIu64 " kept_bytes=%" PRIu64 " segments=%" PRId64
+                 " now=%" PRId64,
+                 log_path(entry->log), log_cleaned_offset(entry->log), result.bytes_read,
+                 result.bytes_written, result.segments_before, result.segments_after);
+        cleaner->read_bytes += result.bytes_read;
+        cleaner->written_bytes += result.bytes_written;
+        entry->dirty_since_ms = 0;
+        save_offsets(cleaner);
+        return true;
+    case PST_AGAIN:
+    case PST_OFFLINE: /* reported where it happened */
+        return true;
+    case PST_CORRUPT:
+    case PST_FULL:
+        LOG_ERROR("log.uncleanable", "path=%s reason=\"%s\"", log_path(entry->log), result.text);
+        pthread_mutex_lock(&cleaner->manager->mutex);
+        entry->uncleanable = true;
+        pthread_mutex_unlock(&cleaner->manager->mutex);
+        return true;
+    default:
+        LOG_WARN("log.compaction.failed", "path=%s reason=\"%s\"", log_path(entry->log),
+                 pst_status_text(status));
+        return false;
+    }
+}
+
+static void run_cleaner(struct worker_job *job)
+{
+    struct cleaner_thread *thread = CONTAINER_OF(job, struct cleaner_thread, job);
+    struct cleaner *cleaner = thread->cleaner;
+    struct manager_log *entry;
+    struct log_dirt dirt;
+    bool go_on = true;
+
+    while (go_on && !cleaner->stopping && (entry = choose(cleaner, &dirt)) != NULL) {
+        go_on = compact(cleaner, entry, &dirt);
+        pthread_mutex_lock(&cleaner->manager->mutex);
+        entry->cleaning = false;
+        pthread_mutex_unlock(&cleaner->manager->mutex);
+        log_manager_release(cleaner->manager, entry);
+    }
+    pthread_mutex_lock(&cleaner->mutex);
+    thread->busy = false;
+    pthread_mutex_unlock(&cleaner->mutex);
+}
+
+/* ---- counting ---- */
+
+bool cleaner_count(struct log_manager *manager, struct cleaner_counts *ret)
+{
+    const struct cleaner *cleaner = manager->cleaner;
+    int64_t time_ms = clock_monotonic_us(manager->env.clock) / 1000;
+    size_t cursor = 0;
+    void *value;
+
+    if (cleaner == NULL)
+        return false;
+    *ret = (struct cleaner_counts){.read_bytes = cleaner->read_bytes,
+                                   .written_bytes = cleaner->written_bytes,
+                                   .waiting = cleaner->waiting};
+    pthread_mutex_lock(&manager->mutex);
+    while (hashmap_next(manager->logs, &cursor, NULL, &value)) {
+        const struct manager_log *entry = value;
+        int64_t since_ms = entry->dirty_since_ms;
+
+        ret->failed += entry->uncleanable;
+        if (since_ms != 0 && time_ms - since_ms > ret->oldest_ms)
+            ret->oldest_ms = time_ms - since_ms;
+    }
+    pthread_mutex_unlock(&manager->mutex);
+    return true;
+}
+
+/* ---- life ---- */
+
+enum pst_status cleaner_new(struct log_manager *manager, const struct cleaner_settings *settings,
+                            struct cleaner **ret)
+{
+    struct cleaner *cleaner = calloc(1, sizeof *cleaner);
+    enum pst_status status;
+
+    if (cleaner == NULL)
+        return PST_NOMEM;
+    cleaner->manager = manager;
+    status = workers_new("cleaner", settings->threads, &cleaner->workers);
+    if (status != PST_OK) {
+        free(cleaner);
+        return status;
+    }
+    pthread_mutex_init(&cleaner->mutex, NULL);
+    pthread_cond_init(&cleaner->stopped, NULL);
+    cleaner->last_ms = clock_monotonic_us(manager->env.clock) / 1000;
+    for (unsigned i = 0; i < CLEANER_THREADS_MAX; i++)
+        cleaner->threads[i].cleaner = cleaner;
+    cleaner_set(cleaner, settings);
+    *ret = cleaner;
+    return PST_OK;
+}
+
+void cleaner_set(struct cleaner *cleaner, const struct cleaner_settings *settings)
+{
+    struct cleaner_settings taken = *settings;
+
+    if (!(taken.key_map_load >= LOAD_MIN)) /* at 0 no key would fit, at 1 a search would not end */
+        taken.key_map_load = LOAD_MIN;
+    if (taken.key_map_load > LOAD_MAX)
+        taken.key_map_load = LOAD_MAX;
+    if (workers_resize(cleaner->workers, taken.threads) != PST_OK) /* the others do all */
+        LOG_ERROR("log.compaction.threads", "wanted=%u", taken.threads);
+    pthread_mutex_lock(&cleaner->mutex);
+    cleaner->settings = taken;
+    pthread_mutex_unlock(&cleaner->mutex);
+}
+
+static void stop_log(void *arg, struct str topic, int32_t partition, struct log *log)
+{
+    (void)arg;
+    (void)topic;
+    (void)partition;
+    log_stop_compaction(log);
+}
+
+void cleaner_free(struct cleaner *cleaner)
+{
+    if (cleaner == NULL)
+        return;
+    pthread_mutex_lock(&cleaner->mutex);
+    cleaner->stopping = true;
+    pthread_cond_broadcast(&cleaner->stopped);
+    pthread_mutex_unlock(&cleaner->mutex);
+    log_manager_each(cleaner->manager, stop_log, NULL);
+    workers_free(cleaner->workers);
+    pthread_cond_destroy(&cleaner->stopped);
+    pthread_mutex_destroy(&cleaner->mutex);
+    free(cleaner);
+}
+
+void cleaner_tick(struct cleaner *cleaner)
+{
+    int64_t now_ms = clock_monotonic_us(cleaner->manager->env.clock) / 1000;
+    struct cleaner_settings settings = settings_now(cleaner);
+
+    if (now_ms - cleaner->last_ms < settings.backoff_ms)
+        return;
+    cleaner->last_ms = now_ms;
+    for (unsigned i = 0; i < settings.threads; i++) {
+        struct cleaner_thread *thread = &cleaner->threads[i];
+        bool start;
+
+        pthread_mutex_lock(&cleaner->mutex);
+        start = !thread->busy;
+        thread->busy = true;
+        pthread_mutex_unlock(&cleaner->mutex);
+        if (!start)
+            continue;
+        thread->job = (struct worker_job){.run = run_cleaner};
+        workers_submit(cleaner->workers, &thread->job);
+    }
+}
+
+void cleaner_settle(struct cleaner *cleaner)
+{
+    workers_drain(cleaner->workers);
+}

@@ -1,0 +1,277 @@
+/* What is done to all logs from time to time: checkpoints, retention, flushes by time, removal of files. */
+#include "broker/log/compaction/compaction.h"
+#include "broker/log/files/log_dir.h"
+#include "broker/log/files/trash.h"
+#include "broker/log/manager/cleaner.h"
+#include "broker/log/manager/log_manager_internal.h"
+
+#include <stdlib.h>
+
+#define UNLINKS_PER_STEP    64u /* then other work of the pool gets its turn */
+#define TICK_MS_MAX         1000
+#define SYNC_TIMES_MS       60000
+
+/* Of a small file system the reserve takes no more. */
+#define RESERVE_PERCENT_MAX 1u
+
+static int64_t now_ms(const struct log_manager *manager)
+{
+    return clock_monotonic_us(manager->env.clock) / 1000;
+}
+
+void log_manager_plan_work(struct log_manager *manager)
+{
+    const int64_t intervals[PERIODIC_COUNT] = {
+        [PERIODIC_RECOVERY_POINT] = manager->settings.recovery_point_interval_ms,
+        [PERIODIC_START_OFFSET] = manager->settings.start_offset_interval_ms,
+        [PERIODIC_HIGH_WATERMARK] = manager->settings.high_watermark_interval_ms,
+        [PERIODIC_RETENTION] = manager->settings.retention_check_interval_ms,
+        [PERIODIC_TICK] = TICK_MS_MAX,
+        [PERIODIC_TRASH] = TICK_MS_MAX,
+        [PERIODIC_SYNC_TIMES] = SYNC_TIMES_MS,
+    };
+
+    for (int i = 0; i < PERIODIC_COUNT; i++)
+        manager->work[i] = (struct periodic_work){.manager = manager,
+                                                  .kind = (enum periodic)i,
+                                                  .interval_ms = intervals[i],
+                                                  .next_ms = now_ms(manager) + intervals[i]};
+}
+
+struct manager_log **log_manager_hold_all(struct log_manager *manager, size_t *ret_count)
+{
+    struct manager_log **entries;
+    size_t cursor = 0;
+    size_t count = 0;
+    void *value;
+
+    pthread_mutex_lock(&manager->mutex);
+    entries = malloc((hashmap_count(manager->logs) + 1) * sizeof(struct manager_log *));
+    while (entries != NULL && hashmap_next(manager->logs, &cursor, NULL, &value)) {
+        struct manager_log *entry = value;
+
+        if (entry->aside)
+            continue;
+        entry->users++;
+        entries[count++] = entry;
+    }
+    pthread_mutex_unlock(&manager->mutex);
+    *ret_count = count;
+    return entries;
+}
+
+void log_manager_release(struct log_manager *manager, struct manager_log *entry)
+{
+    pthread_mutex_lock(&manager->mutex);
+    if (--entry->users == 0)
+        pthread_cond_broadcast(&manager->idle);
+    pthread_mutex_unlock(&manager->mutex);
+}
+
+static enum pst_status add_offset(struct offset_checkpoint *checkpoint, enum checkpoint_kind kind,
+                                  const struct manager_log *entry)
+{
+    struct log_offsets offsets = log_offsets(entry->log);
+    struct str topic = str_of_bytes(entry->topic, entry->topic_length);
+    int64_t offset = -1;
+
+    switch (kind) {
+    case CHECKPOINT_RECOVERY_POINT:
+        return offset_checkpoint_add(checkpoint, topic, entry->partition, offsets.recovery_point);
+    case CHECKPOINT_HIGH_WATERMARK:
+        return offset_checkpoint_add(checkpoint, topic, entry->partition, offsets.high_watermark);
+    case CHECKPOINT_START_OFFSET:
+        offset = offsets.start > 0 ? offsets.start : -1;
+        break;
+    case CHECKPOINT_CLEANED_OFFSET:
+        offset = log_cleaned_offset(entry->log);
+        break;
+    }
+    return offset < 0 ? PST_OK : offset_checkpoint_add(checkpoint, topic, entry->partition, offset);
+}
+
+static const char *const checkpoint_files[] = {
+    [CHECKPOINT_RECOVERY_POINT] = CHECKPOINT_RECOVERY_POINT_FILE,
+    [CHECKPOINT_START_OFFSET] = CHECKPOINT_LOG_START_FILE,
+    [CHECKPOINT_HIGH_WATERMARK] = CHECKPOINT_HIGH_WATERMARK_FILE,
+    [CHECKPOINT_CLEANED_OFFSET] = CHECKPOINT_CLEANER_FILE,
+};
+
+/* Logs on their way to the directory have their start in its checkpoint now. */
+static void note_starts(struct log_manager *manager, struct manager_log *const *entries, size_t count,
+                        unsigned dir, const struct offset_checkpoint *saved)
+{
+    pthread_mutex_lock(&manager->mutex);
+    for (size_t i = 0; i < count; i++)
+        if (entries[i]->copied_to == (int)dir)
+            entries[i]->start_there = offset_checkpoint_find(
+                saved, str_of_bytes(entries[i]->topic, entries[i]->topic_length), entries[i]->partition);
+    pthread_mutex_unlock(&manager->mutex);
+}
+
+enum pst_status log_manager_write_checkpoints(struct log_manager *manager, enum checkpoint_kind kind)
+{
+    enum pst_status result = PST_OK;
+    size_t count;
+    struct manager_log **entries;
+
+    pthread_mutex_lock(&manager->checkpoint_lock);
+    entries = log_manager_hold_all(manager, &count);
+    if (entries == NULL)
+        result = PST_NOMEM;
+    for (unsigned d = 0; d < manager->dir_count && entries != NULL; d++) {
+        struct offset_checkpoint *checkpoint = offset_checkpoint_new();
+        enum pst_status status = checkpoint == NULL ? PST_NOMEM : PST_OK;
+
+        for (size_t i = 0; i < count && status == PST_OK; i++) {
+            if (entries[i]->dir == d || entries[i]->copied_to == (int)d)
+                status = add_offset(checkpoint, kind, entries[i]);
+        }
+        if (status == PST_OK && !log_dir_is_offline(manager->dirs[d].dir)) {
+            offset_checkpoint_sort(checkpoint);
+            status = offset_checkpoint_save(checkpoint, manager->env.files,
+                                            log_dir_path(manager->dirs[d].dir), checkpoint_files[kind]);
+            if (status == PST_IO)
+                log_dir_fail(manager->dirs[d].dir, "writing a checkpoint failed");
+            if (status == PST_OK && kind == CHECKPOINT_START_OFFSET)
+                note_starts(manager, entries, count, d, checkpoint);
+        }
+        offset_checkpoint_free(checkpoint);
+        if (status != PST_OK)
+            result = status;
+    }
+    for (size_t i = 0; i < count; i++)
+        log_manager_release(manager, entries[i]);
+    free(entries);
+    pthread_mutex_unlock(&manager->checkpoint_lock);
+    return result;
+}
+
+enum pst_status log_manager_checkpoint(struct log_manager *manager)
+{
+    enum pst_status status = log_manager_write_checkpoints(manager, CHECKPOINT_RECOVERY_POINT);
+
+    if (status == PST_OK)
+        status = log_manager_write_checkpoints(manager, CHECKPOINT_START_OFFSET);
+    if (status == PST_OK)
+        status = log_manager_write_checkpoints(manager, CHECKPOINT_HIGH_WATERMARK);
+    if (status == PST_OK)
+        status = log_manager_write_checkpoints(manager, CHECKPOINT_CLEANED_OFFSET);
+    return status;
+}
+
+void log_manager_forget_deleted(struct log_manager *manager)
+{
+    if (log_manager_checkpoint(manager) != PST_OK)
+        log_manager_report(manager, NULL,
+                           "a checkpoint could not be written; the next one is tried in its time");
+}
+
+void log_manager_renew_checkpoints(void *manager)
+{
+    log_manager_forget_deleted(manager);
+}
+
+static void visit_logs(struct log_manager *manager, enum periodic kind)
+{
+    size_t count;
+    struct manager_log **entries = log_manager_hold_all(manager, &count);
+
+    for (size_t i = 0; entries != NULL && i < count; i++) {
+        if (kind == PERIODIC_RETENTION && !manager->stopping)
+            log_retain(entries[i]->log);
+        else if (kind == PERIODIC_TICK)
+            log_tick(entries[i]->log);
+        log_manager_release(manager, entries[i]);
+    }
+    free(entries);
+}
+
+static void run_periodic(struct worker_job *job)
+{
+    struct periodic_work *work = CONTAINER_OF(job, struct periodic_work, job);
+    struct log_manager *manager = work->manager;
+
+    switch (work->kind) {
+    case PERIODIC_TICK:
+        for (unsigned i = 0; i < manager->dir_count; i++)
+            log_dir_watch_space(manager->dirs[i].dir, manager->settings.reserve_bytes, RESERVE_PERCENT_MAX);
+        visit_logs(manager, work->kind);
+        atomic_store(&manager->files.tolerated, 0); /* some may be on disk by now */
+        log_manager_bound_files(manager);
+        break;
+    case PERIODIC_RETENTION:
+        visit_logs(manager, work->kind);
+        break;
+    case PERIODIC_TRASH:
+        if (trash_step(manager->env.trash, UNLINKS_PER_STEP) == UNLINKS_PER_STEP && !manager->stopping) {
+            workers_submit(manager->env.syncers, job); /* others first */
+            return;
+        }
+        break;
+    case PERIODIC_SYNC_TIMES:
+        for (unsigned i = 0; i < manager->dir_count; i++)
+            log_dir_tell_syncs(manager->dirs[i].dir);
+        break;
+    default:
+        if (log_manager_write_checkpoints(manager, (enum checkpoint_kind)work->kind) != PST_OK)
+            log_manager_report(manager, NULL,
+                               "a checkpoint could not be written; the next one is tried in its time");
+        break;
+    }
+    pthread_mutex_lock(&manager->mutex);
+    work->running = false;
+    pthread_cond_broadcast(&manager->idle);
+    pthread_mutex_unlock(&manager->mutex);
+}
+
+/* The others keep an eye on things that grow while a disk is slow. */
+static bool waits_for_disk(enum periodic kind)
+{
+    return kind != PERIODIC_TICK && kind != PERIODIC_SYNC_TIMES;
+}
+
+int64_t log_manager_tick(struct log_manager *manager)
+{
+    int64_t now = now_ms(manager);
+    int64_t wait_ms = TICK_MS_MAX;
+
+    if (manager->cleaner != NULL)
+        cleaner_tick(manager->cleaner);
+    for (int i = 0; i < PERIODIC_COUNT; i++) {
+        struct periodic_work *work = &manager->work[i];
+        bool start = false;
+
+        if (work->next_ms <= now) {
+            pthread_mutex_lock(&manager->mutex);
+            start = !work->running;
+            work->running = true;
+            pthread_mutex_unlock(&manager->mutex);
+            work->next_ms = now + work->interval_ms;
+        }
+        if (start) {
+            work->job = (struct worker_job){.run = run_periodic};
+            workers_submit(waits_for_disk(work->kind) ? manager->env.syncers : manager->env.workers,
+                           &work->job);
+        }
+        if (work->next_ms - now < wait_ms)
+            wait_ms = work->next_ms - now;
+    }
+    return wait_ms < 1 ? 1 : wait_ms;
+}
+
+void log_manager_set_cleaner(struct log_manager *manager, const struct cleaner_settings *settings)
+{
+    if (manager->cleaner != NULL)
+        cleaner_set(manager->cleaner, settings);
+}
+
+void log_manager_settle(struct log_manager *manager)
+{
+    pthread_mutex_lock(&manager->mutex);
+    for (int i = 0; i < PERIODIC_COUNT; i++) {
+        while (manager->work[i].running)
+            pthread_cond_wait(&manager->idle, &manager->mutex);
+    }
+    pthread_mutex_unlock(&manager->mutex);
+}

@@ -1,0 +1,608 @@
+#include "broker/log/manager/log_move.h"
+
+#include "broker/log/compaction/compaction.h"
+#include "broker/log/files/trash.h"
+#include "broker/log/log_internal.h"
+#include "broker/log/manager/log_manager_internal.h"
+#include "common/os/logger.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define COPY_BYTES       (1u << 20) /* read and written at once */
+#define REST_BYTES       (4 << 20)  /* so little may be left to copy while requests wait for the log */
+#define REST_BYTES_MAX   (64 << 20) /* the same when appends are about as fast as the copy */
+#define CLEANING_WAIT_US 10000
+
+struct log_move {
+    struct log_manager *manager;
+    struct log *log;
+    struct log *replacement;   /* the log where it is now */
+    bool log_gone;             /* deleted; control thread */
+    struct manager_log *entry; /* held until log_move_copy returns */
+    unsigned cuts;             /* truncations of the log before this copy began */
+    unsigned from;
+    unsigned to;
+    char *old_path;
+    char *copy_path;
+    char *new_path;
+    uint8_t *buffer; /* COPY_BYTES, while files are copied: thousands of moves may wait */
+    bool exclusive;  /* no compaction until we let go; written by log_move_copy */
+    bool done;
+    void (*copied)(void *arg, uint64_t bytes); /* NULL: requests wait for the rest */
+    void *copied_arg;
+    _Atomic bool stopping;
+    _Atomic int64_t copied_bytes;
+    _Atomic int64_t copied_offset;
+};
+
+/* ---- life ---- */
+
+static void move_free(struct log_move *move)
+{
+    free(move->old_path);
+    free(move->copy_path);
+    free(move->new_path);
+    free(move->buffer);
+    free(move);
+}
+
+static struct log_dir *target(const struct log_move *move)
+{
+    return move->manager->dirs[move->to].dir;
+}
+
+static enum pst_status write_failed(struct log_move *move, enum pst_status status)
+{
+    if (status == PST_IO)
+        log_dir_fail(target(move), "writing the copy of a partition failed");
+    return status;
+}
+
+static struct manager_log *hold(struct log_manager *manager, const struct log *log, unsigned to)
+{
+    struct manager_log *entry;
+
+    pthread_mutex_lock(&manager->mutex);
+    entry = log_manager_entry(manager, log);
+    entry->users++;
+    entry->copied_to = (int)to;
+    entry->start_there = 0;
+    pthread_mutex_unlock(&manager->mutex);
+    return entry;
+}
+
+enum pst_status log_move_new(struct log_manager *manager, struct log *log, unsigned dir,
+                             struct log_move **ret)
+{
+    struct log_move *move = calloc(1, sizeof *move);
+    const char *name = strrchr(log_path(log), '/') + 1;
+    enum pst_status status;
+
+    if (move == NULL)
+        return PST_NOMEM;
+    move->manager = manager;
+    move->log = log;
+    move->cuts = log->cuts;
+    move->to = dir;
+    move->old_path = strdup(log_path(log));
+    if (asprintf(&move->new_path, "%s/%s", log_dir_path(target(move)), name) < 0)
+        move->new_path = NULL;
+    if (move->new_path != NULL)
+        move->copy_path = log_dir_aside(move->new_path, FUTURE_DIR_SUFFIX);
+    if (move->old_path == NULL || move->copy_path == NULL) {
+        move_free(move);
+        return PST_NOMEM;
+    }
+    if (manager->env.files->mkdir(move->copy_path, 0755) != 0) { /* a stop from now on only delays the move */
+        status = write_failed(move, pst_status_of_errno(errno));
+        move_free(move);
+        return status;
+    }
+    move->entry = hold(manager, log, dir);
+    move->from = move->entry->dir;
+    *ret = move;
+    return PST_OK;
+}
+
+void log_move_stop(struct log_move *move)
+{
+    move->stopping = true;
+}
+
+void log_move_forget(struct log_move *move)
+{
+    move->log_gone = true;
+    log_move_stop(move);
+}
+
+void log_manager_discard_copy(struct log_manager *manager, struct log_dir *dir, const char *path)
+{
+    const struct log_env *env = &manager->env;
+    char *aside;
+
+    if (asprintf(&aside, "%.*s" DELETED_DIR_SUFFIX, (int)(strlen(path) - strlen(FUTURE_DIR_SUFFIX)), path) <
+        0)
+        aside = NULL;
+    if (aside == NULL || env->files->rename(path, aside) != 0 ||
+        trash_add(env->trash, dir, aside, 0) != PST_OK)
+        log_manager_report(manager, dir, "an unfinished copy stays until the next start");
+    free(aside);
+}
+
+void log_move_free(struct log_move *move, bool go_on_later)
+{
+    struct log_manager *manager = move->manager;
+
+    if (!move->log_gone) {
+        pthread_mutex_lock(&manager->mutex);
+        if (move->exclusive)
+            move->entry->cleaning = false;
+        if (move->entry->copied_to == (int)move->to) /* else it is on its way to another by now */
+            move->entry->copied_to = -1;
+        pthread_mutex_unlock(&manager->mutex);
+    }
+    if (!move->done && !go_on_later)
+        log_manager_discard_copy(manager, target(move), move->copy_path);
+    move_free(move);
+}
+
+unsigned log_move_dir(const struct log_move *move)
+{
+    return move->to;
+}
+
+int64_t log_move_copied_bytes(const struct log_move *move)
+{
+    return move->copied_bytes;
+}
+
+int64_t log_move_copied_offset(const struct log_move *move)
+{
+    return move->copied_offset;
+}
+
+/* ---- copying files ---- */
+
+static enum pst_status copy_bytes(struct log_move *move, int from_fd, int to_fd, int64_t at, int64_t end)
+{
+    const struct file_ops *files = move->manager->env.files;
+
+    if (move->buffer == NULL && (move->buffer = malloc(COPY_BYTES)) == NULL)
+        return PST_NOMEM;
+    while (at < end) {
+        size_t length = end - at < (int64_t)COPY_BYTES ? (size_t)(end - at) : COPY_BYTES;
+        ssize_t got = pread(from_fd, move->buffer, length, at);
+        enum pst_status status;
+
+        if (got < 0 && errno == EINTR)
+            continue;
+        if (got <= 0)
+            return got < 0 ? PST_IO : PST_TRUNCATED;
+        status = file_write_all(files, to_fd, move->buffer, (size_t)got, at);
+        if (status != PST_OK)
+            return write_failed(move, status);
+        (void)files->sync_range(to_fd, at, got); /* so that syncing ends soon */
+        at += got;
+        move->copied_bytes += got;
+        if (move->copied != NULL)
+            move->copied(move->copied_arg, (uint64_t)got);
+        if (move->stopping)
+            return PST_AGAIN;
+    }
+    return PST_OK;
+}
+
+/* Makes the file `name` of the copy as long as `size_bytes` of what from_fd reads, from `keep_bytes` on. */
+static enum pst_status copy_file(struct log_move *move, int from_fd, const char *name, int64_t keep_bytes,
+                                 int64_t size_bytes)
+{
+    const struct file_ops *files = move->manager->env.files;
+    enum pst_status status = PST_OK;
+    char *path;
+    int fd;
+
+    if (asprintf(&path, "%s/%s", move->copy_path, name) < 0)
+        return PST_NOMEM;
+    fd = files->open(path, O_RDWR | O_CREAT, 0644);
+    free(path);
+    if (fd < 0)
+        return write_failed(move, pst_status_of_errno(errno));
+    if (files->ftruncate(fd, keep_bytes) != 0)
+        status = write_failed(move, pst_status_of_errno(errno));
+    if (status == PST_OK)
+        status = copy_bytes(move, from_fd, fd, keep_bytes, size_bytes);
+    if (status == PST_OK && files->fdatasync(fd) != 0)
+        status = write_failed(move, PST_IO);
+    files->close(fd);
+    return status;
+}
+
+/* -1: there is none. */
+static int64_t moved_file_size(const char *dir, const char *name)
+{
+    struct stat info;
+    int64_t size = -1;
+    char *path;
+
+    if (asprintf(&path, "%s/%s", dir, name) < 0)
+        return -1;
+    if (stat(path, &info) == 0 && S_ISREG(info.st_mode))
+        size = info.st_size;
+    free(path);
+    return size;
+}
+
+static bool file_name_ends_with(const char *name, const char *ending)
+{
+    size_t length = strlen(name);
+
+    return length >= strlen(ending) && strcmp(name + length - strlen(ending), ending) == 0;
+}
+
+/* Brings one file of the copy up to date.  A .log only grows, and what belongs to a sealed segment does not
+ * change: the same size is the same file. */
+static enum pst_status copy_named(struct log_move *move, const char *name, bool sealed)
+{
+    int64_t size = moved_file_size(move->old_path, name);
+    int64_t have = moved_file_size(move->copy_path, name);
+    int64_t keep = 0;
+    enum pst_status status;
+    char *path;
+    int fd;
+
+    if (size < 0 || (sealed && size == have))
+        return PST_OK;
+    if (file_name_ends_with(name, ".log") && have > 0)
+        keep = have < size ? have : size;
+    if (asprintf(&path, "%s/%s", move->old_path, name) < 0)
+        return PST_NOMEM;
+    fd = move->manager->env.files->open(path, O_RDONLY, 0);
+    free(path);
+    if (fd < 0)
+        return errno == ENOENT ? PST_OK : pst_status_of_errno(errno);
+    status = copy_file(move, fd, name, keep, size);
+    move->manager->env.files->close(fd);
+    return status;
+}
+
+/* ---- while the log is in use ---- */
+
+struct part {
+    struct segment *segment; /* referenced */
+    int64_t size_bytes;
+    int64_t end_offset;
+    bool sealed;
+};
+
+static struct part *list_parts(struct log *log, unsigned *ret_count)
+{
+    struct part *parts;
+    unsigned count;
+
+    pthread_mutex_lock(&log->state_lock);
+    count = log->segment_count;
+    parts = malloc(count * sizeof *parts);
+    for (unsigned i = 0; parts != NULL && i < count; i++) {
+        struct segment *segment = log->segments[i];
+
+        segment_ref(segment);
+        parts[i] =
+            (struct part){segment, segment->size_bytes,
+                          i + 1 < count ? log->segments[i + 1]->base_offset : log->end_offset, i + 1 < count};
+    }
+    pthread_mutex_unlock(&log->state_lock);
+    *ret_count = count;
+    return parts;
+}
+
+/* The small files of a sealed segment; those it has not got yet come later. */
+static enum pst_status copy_indexes(struct log_move *move, const struct segment *segment)
+{
+    static const char *const endings[] = {".index", ".timeindex", ".txnindex", ".snapshot"};
+    enum pst_status status = PST_OK;
+
+    pthread_mutex_lock(&move->log->files_lock);
+    for (size_t i = 0; i < sizeof endings / sizeof endings[0] && status == PST_OK; i++) {
+        char name[SEGMENT_NAME_LENGTH + 16];
+
+        snprintf(name, sizeof name, "%020" PRId64 "%s", segment->base_offset, endings[i]);
+        status = copy_named(move, name, true);
+    }
+    pthread_mutex_unlock(&move->log->files_lock);
+    return status;
+}
+
+static enum pst_status copy_part(struct log_move *move, const struct part *part)
+{
+    char name[SEGMENT_NAME_LENGTH + 16];
+    enum pst_status status = PST_OK;
+    int64_t have;
+
+    snprintf(name, sizeof name, "%020" PRId64 ".log", part->segment->base_offset);
+    have = moved_file_size(move->copy_path, name);
+    if (have < part->size_bytes)
+        status = segment_ready(part->segment);
+    if (status == PST_OK && have < part->size_bytes)
+        status = copy_file(move, part->segment->fd, name, have < 0 ? 0 : have, part->size_bytes);
+    if (status == PST_OK && part->sealed)
+        status = copy_indexes(move, part->segment);
+    if (status == PST_OK)
+        move->copied_offset = part->end_offset;
+    return status;
+}
+
+/* The log was truncated: files of the copy may hold what is gone. */
+static enum pst_status begin_copy_again(struct log_move *move)
+{
+    DIR *listing = opendir(move->copy_path);
+    enum pst_status status = listing == NULL ? PST_IO : PST_OK;
+    const struct dirent *entry;
+    char *path;
+
+    while (status == PST_OK && (entry = readdir(listing)) != NULL) {
+        if (entry->d_name[0] == '.')
+            continue;
+        if (asprintf(&path, "%s/%s", move->copy_path, entry->d_name) < 0) {
+            status = PST_NOMEM;
+            break;
+        }
+        if (move->manager->env.files->unlink(path) != 0)
+            status = pst_status_of_errno(errno);
+        free(path);
+    }
+    if (listing != NULL)
+        closedir(listing);
+    return status;
+}
+
+/* Copies what is there now and was not at the last pass. */
+static enum pst_status copy_pass(struct log_move *move)
+{
+    unsigned cuts = move->log->cuts;
+    enum pst_status status = cuts == move->cuts ? PST_OK : begin_copy_again(move);
+    struct part *parts;
+    unsigned count;
+
+    if (status != PST_OK)
+        return write_failed(move, status);
+    move->cuts = cuts;
+    parts = list_parts(move->log, &count);
+    if (parts == NULL)
+        return PST_NOMEM;
+    for (unsigned i = 0; i < count; i++) {
+        if (status == PST_OK && (move->stopping || log_compaction_stopped(move->log)))
+            status = PST_AGAIN;
+        if (status == PST_OK) /* what is left there is for others */
+            status = log_dir_is_full(target(move)) ? PST_NOSPACE : copy_part(move, &parts[i]);
+        segment_unref(parts[i].segment);
+    }
+    free(parts);
+    return status;
+}
+
+/* A compaction replaces files under the same names: it and a copy exclude each other. */
+static bool exclude_compaction(struct log_move *move)
+{
+    struct log_manager *manager = move->manager;
+
+    while (!move->exclusive && !move->stopping && !log_compaction_stopped(move->log)) {
+        pthread_mutex_lock(&manager->mutex);
+        move->exclusive = !move->entry->cleaning;
+        move->entry->cleaning = true;
+        pthread_mutex_unlock(&manager->mutex);
+        if (!move->exclusive)
+            usleep(CLEANING_WAIT_US);
+    }
+    return move->exclusive;
+}
+
+/* The log's start in the checkpoint of the other directory; one that was written for another move has it,
+ * too. */
+static enum pst_status note_start(struct log_move *move)
+{
+    if (move->entry->start_there >= log_offsets(move->log).start)
+        return PST_OK;
+    return log_manager_write_checkpoints(move->manager, CHECKPOINT_START_OFFSET);
+}
+
+enum pst_status log_move_copy(struct log_move *move, void (*copied)(void *arg, uint64_t bytes), void *arg)
+{
+    enum pst_status status = exclude_compaction(move) ? PST_OK : PST_AGAIN;
+    int64_t rest = INT64_MAX;
+    int64_t last = INT64_MAX;
+
+    move->copied = copied;
+    move->copied_arg = arg;
+    while (status == PST_OK && (rest > REST_BYTES_MAX || (rest > REST_BYTES && rest < last / 2))) {
+        int64_t before = move->copied_bytes;
+
+        last = rest;
+        status = copy_pass(move);
+        rest = move->copied_bytes - before; /* about as much has come meanwhile, or less */
+    }
+    move->copied = NULL;
+    free(move->buffer);
+    move->buffer = NULL;
+    if (status == PST_OK) /* or closing the log would, while requests wait */
+        status = log_flush(move->log);
+    if (status == PST_OK) /* it survives a crash after the switch */
+        status = note_start(move);
+    log_manager_release(move->manager, move->entry);
+    return status;
+}
+
+/* ---- the switch ---- */
+
+static int64_t base_offset_of(const char *name)
+{
+    return name[0] >= '0' && name[0] <= '9' ? strtoll(name, NULL, 10) : INT64_MAX;
+}
+
+static bool is_passing(const char *name)
+{
+    return name[0] == '.' || file_name_ends_with(name, DELETED_FILE_SUFFIX) ||
+           file_name_ends_with(name, CLEANED_FILE_SUFFIX) || file_name_ends_with(name, SWAP_FILE_SUFFIX) ||
+           file_name_ends_with(name, ".tmp");
+}
+
+static enum pst_status copy_rest(struct log_move *move, int64_t active_base)
+{
+    DIR *listing = opendir(move->old_path);
+    enum pst_status status = listing == NULL ? PST_IO : PST_OK;
+    const struct dirent *entry;
+
+    while (status == PST_OK && (entry = readdir(listing)) != NULL)
+        if (!is_passing(entry->d_name))
+            status = copy_named(move, entry->d_name, base_offset_of(entry->d_name) < active_base);
+    if (listing != NULL)
+        closedir(listing);
+    return status;
+}
+
+/* What retention took away after it was copied. */
+static enum pst_status remove_surplus(struct log_move *move)
+{
+    const struct file_ops *files = move->manager->env.files;
+    DIR *listing = opendir(move->copy_path);
+    enum pst_status status = listing == NULL ? PST_IO : PST_OK;
+    const struct dirent *entry;
+    char *path;
+
+    while (status == PST_OK && (entry = readdir(listing)) != NULL) {
+        if (entry->d_name[0] == '.' || moved_file_size(move->old_path, entry->d_name) >= 0)
+            continue;
+        if (asprintf(&path, "%s/%s", move->copy_path, entry->d_name) < 0) {
+            status = PST_NOMEM;
+            break;
+        }
+        if (files->unlink(path) != 0)
+            status = pst_status_of_errno(errno);
+        free(path);
+    }
+    if (listing != NULL)
+        closedir(listing);
+    return status == PST_OK ? file_sync_dir(files, move->copy_path) : status;
+}
+
+/* From now on the copy counts, which the metadata was told; both directories hold the same until the next
+ * append. */
+static enum pst_status take_name(struct log_move *move)
+{
+    const struct file_ops *files = move->manager->env.files;
+
+    if (files->rename(move->copy_path, move->new_path) != 0)
+        return pst_status_of_errno(errno);
+    move->done = true;
+    if (file_sync_dir(files, log_dir_path(target(move))) != PST_OK)
+        log_dir_fail(target(move), "syncing the directory of a moved partition failed");
+    return PST_OK;
+}
+
+/* The log stays where it was: its copy must not be taken for it. */
+static void give_name_back(struct log_move *move)
+{
+    const struct file_ops *files = move->manager->env.files;
+
+    if (files->rename(move->new_path, move->copy_path) != 0 ||
+        file_sync_dir(files, log_dir_path(target(move))) != PST_OK)
+        log_dir_fail(target(move), "taking the copy of a partition back failed");
+    move->done = false;
+}
+
+static struct log_config config_of(struct log *log)
+{
+    struct log_config config;
+
+    pthread_mutex_lock(&log->append_lock);
+    config = log->config;
+    pthread_mutex_unlock(&log->append_lock);
+    return config;
+}
+
+/* The log is paused. */
+static enum pst_status open_copy(struct log_move *move, const struct uuid *topic_id, int32_t leader_epoch,
+                                 struct log **ret, char **ret_text)
+{
+    struct log_offsets offsets = log_offsets(move->log);
+    struct log_config config = config_of(move->log);
+    struct log_opening opening = {.path = move->new_path,
+                                  .topic_id = *topic_id,
+                                  .clean = true,
+                                  .recovery_point = offsets.end,
+                                  .log_start_checkpoint = offsets.start,
+                                  .cleaner_checkpoint = log_cleaned_offset(move->log),
+                                  .leader_epoch = leader_epoch};
+    enum pst_status status = copy_rest(move, log_active(move->log)->base_offset);
+
+    if (status == PST_OK)
+        status = remove_surplus(move);
+    if (status == PST_OK)
+        status = take_name(move);
+    if (status != PST_OK)
+        return status;
+    status = log_open(&move->manager->env, target(move), &opening, &config, ret, ret_text);
+    if (status != PST_OK)
+        give_name_back(move);
+    return status;
+}
+
+enum pst_status log_move_finish(struct log_move *move, const struct uuid *topic_id, int32_t leader_epoch,
+                                struct log **ret, char **ret_text)
+{
+    struct log_manager *manager = move->manager;
+    struct manager_log *entry;
+    enum pst_status status;
+
+    *ret_text = NULL;
+    pthread_mutex_lock(&manager->checkpoint_lock); /* no checkpoint is written while the log is aside */
+    entry = log_manager_set_aside(manager, move->log);
+    status = log_pause(move->log);
+    if (status == PST_OK) {
+        status = move->log->cuts == move->cuts ? open_copy(move, topic_id, leader_epoch, ret, ret_text)
+                                               : PST_AGAIN; /* truncated since the last pass */
+        if (status == PST_OK)
+            log_succeed(*ret, move->log);
+        if (status == PST_OK)
+            log_retire(move->log);
+        else
+            log_resume(move->log);
+    }
+    if (status == PST_OK) {
+        log_manager_put_back(manager, entry, *ret, move->to);
+        move->replacement = *ret;
+    } else {
+        log_manager_put_back(manager, entry, move->log, move->from);
+    }
+    pthread_mutex_unlock(&manager->checkpoint_lock);
+    if (status != PST_OK && status != PST_AGAIN) /* else it was given up */
+        LOG_ERROR("log.move.failed", "path=%s to=%s reason=\"%s\"", move->old_path, move->new_path,
+                  *ret_text != NULL ? *ret_text : pst_status_text(status));
+    return status;
+}
+
+void log_move_leave(struct log_move *move)
+{
+    const struct log_env *env = &move->manager->env;
+    struct log_dir *old_dir = move->manager->dirs[move->from].dir;
+    int64_t delete_delay_ms = config_of(move->log).file_delete_delay_ms;
+    int64_t start = log_offsets(move->log).start;
+    char *aside = log_dir_aside(move->old_path, DELETED_DIR_SUFFIX);
+
+    if (start > log_offsets(move->replacement).start && /* somebody deleted records meanwhile */
+        log_raise_start(move->replacement, start, &start) != PST_OK)
+        log_manager_report(move->manager, target(move), "records deleted during a move have come back");
+    if (log_close(move->log) != PST_OK || aside == NULL || env->files->rename(move->old_path, aside) != 0 ||
+        file_sync_dir(env->files, log_dir_path(old_dir)) != PST_OK)
+        log_dir_fail(old_dir, "setting a moved partition aside failed");
+    else if (trash_add(env->trash, old_dir, aside, delete_delay_ms) != PST_OK)
+        log_manager_report(move->manager, old_dir, "a moved partition's old files stay until the next start");
+    free(aside);
+    move->log = move->replacement;
+}

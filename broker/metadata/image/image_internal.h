@@ -1,0 +1,42 @@
+/* The inside of an image, for the code that builds one. */
+#ifndef PENSTOCK_BROKER_METADATA_IMAGE_IMAGE_INTERNAL_H
+#define PENSTOCK_BROKER_METADATA_IMAGE_IMAGE_INTERNAL_H
+
+#include "broker/metadata/image/image_entries.h"
+
+#define FEATURES_MAX            32u /* Kafka 4.3 has seven */
+#define FEATURE_NAME_LENGTH_MAX 100u
+
+struct image_feature {
+    char name[FEATURE_NAME_LENGTH_MAX + 1];
+    int16_t level;
+};
+
+struct metadata_image {
+    _Atomic unsigned references;
+    int64_t offset;
+    int32_t epoch;
+    int64_t timestamp_ms; /* of the last record */
+    struct shared_map topics_by_name;
+    struct shared_map topics_by_id;
+    struct shared_map configs;
+    struct shared_map kept;
+    struct shared_map acls; /* those of `kept` that are access control entries, by what they say */
+    size_t partition_total;
+    unsigned broker_count;
+    unsigned broker_capacity;
+    struct metadata_broker **brokers; /* ascending by id */
+    unsigned feature_count;
+    struct image_feature features[FEATURES_MAX]; /* ascending by name */
+    int64_t next_producer_id;
+};
+
+struct metadata_image *image_new(void); /* empty; NULL: out of memory */
+struct metadata_image *
+image_derive(const struct metadata_image *base); /* shares everything; NULL: out of memory */
+
+/* Where the broker or the feature is, or where it would be inserted. */
+unsigned image_broker_place(const struct metadata_image *image, int32_t id);
+unsigned image_feature_place(const struct metadata_image *image, struct str name, bool *ret_there);
+
+#endif

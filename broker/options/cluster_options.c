@@ -1,0 +1,224 @@
+#include "broker/options/cluster_options.h"
+
+#include "broker/options/listeners.h"
+
+#include <inttypes.h>
+#include <strings.h>
+#include <unistd.h>
+
+#define SERVERS "controller.quorum.bootstrap.servers"
+#define VOTERS  "controller.quorum.voters"
+
+static bool has_role_of_broker(const struct broker_options *options)
+{
+    struct str roles = option_trim(str_of(options->process_roles));
+
+    return str_equal_text(roles, "broker");
+}
+
+static bool names_controllers(const struct broker_options *options)
+{
+    return options->controller_quorum_bootstrap_servers[0] != '\0' ||
+           options->controller_quorum_voters[0] != '\0';
+}
+
+bool options_join_cluster(const struct broker_options *options)
+{
+    return has_role_of_broker(options) && names_controllers(options);
+}
+
+/* HOST:PORT or [HOST]:PORT. */
+static bool read_controller(struct str text, struct controller_address *ret)
+{
+    const char *colon = memrchr(text.at, ':', text.length);
+    struct str host;
+    int64_t port;
+
+    if (colon == NULL)
+        return false;
+    host = str_of_bytes(text.at, (size_t)(colon - text.at));
+    if (host.length > 2 && host.at[0] == '[' && host.at[host.length - 1] == ']')
+        host = str_of_bytes(host.at + 1, host.length - 2);
+    if (host.length == 0 || host.length >= sizeof ret->host ||
+        !str_parse_i64(str_of_bytes(colon + 1, text.length - (size_t)(colon + 1 - text.at)), &port) ||
+        port < 1 || port > UINT16_MAX)
+        return false;
+    memcpy(ret->host, host.at, host.length);
+    ret->host[host.length] = '\0';
+    ret->port = (uint16_t)port;
+    return true;
+}
+
+enum pst_status options_controllers(const struct broker_options *options, struct controller_addresses *ret,
+                                    struct buf *reason)
+{
+    bool has_ids = options->controller_quorum_bootstrap_servers[0] == '\0';
+    const char *key = has_ids ? VOTERS : SERVERS;
+    struct str rest =
+        str_of(has_ids ? options->controller_quorum_voters : options->controller_quorum_bootstrap_servers);
+    struct str one;
+
+    ret->count = 0;
+    for (rest = str_items(rest); str_next_item(&rest, &one);) {
+        const char *at = memchr(one.at, '@', one.length);
+        struct str address = one;
+
+        if (one.length == 0)
+            continue;
+        if (has_ids && at != NULL)
+            address = str_of_bytes(at + 1, one.length - (size_t)(at + 1 - one.at));
+        if (ret->count == CONTROLLERS_MAX)
+            return options_refuse(options, key, reason, "more than %u controllers", CONTROLLERS_MAX);
+        if ((has_ids && at == NULL) || !read_controller(address, &ret->at[ret->count])) {
+            one = options_piece(options, key, one);
+            return options_refuse(options, key, reason, "'%.*s': expected %sHOST:PORT, separated by commas",
+                                  STR_FORMAT(one), has_ids ? "ID@" : "");
+        }
+        ret->count++;
+    }
+    return PST_OK;
+}
+
+static enum pst_status check_selector(const struct broker_options *options, struct buf *reason)
+{
+    static const char *const names[] = {"", "org.apache.kafka.common.replica.RackAwareReplicaSelector",
+                                        "org.apache.kafka.common.replica.LeaderSelector"};
+
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (strcmp(options->replica_selector_class, names[i]) == 0)
+            return PST_OK;
+    }
+    return options_refuse(options, "replica.selector.class", reason, "there are only %s and %s", names[1],
+                          names[2]);
+}
+
+/* ---- a node that does not join: it may name no controller but itself ---- */
+
+static unsigned count_controllers(const char *list, struct str *ret_last)
+{
+    unsigned count = 0;
+    struct str one;
+
+    for (struct str rest = str_items(str_of(list)); str_next_item(&rest, &one);) {
+        if (one.length > 0) {
+            *ret_last = one;
+            count++;
+        }
+    }
+    return count;
+}
+
+static bool is_own_voter(const struct broker_options *options, struct str voter)
+{
+    const char *at = memchr(voter.at, '@', voter.length);
+    int64_t id;
+
+    return at != NULL && str_parse_i64(str_of_bytes(voter.at, (size_t)(at - voter.at)), &id) &&
+           id == options->node_id;
+}
+
+static bool listeners_name_host(const char *listeners, const char *host)
+{
+    struct listener_addresses parsed;
+    struct buf fault;
+    bool found = false;
+
+    buf_init(&fault, 4096);
+    if (listeners_parse(listeners, &parsed, &fault) == PST_OK) {
+        for (unsigned i = 0; i < parsed.count; i++)
+            found |= strcasecmp(parsed.at[i].host, host) == 0;
+    }
+    buf_free(&fault);
+    return found;
+}
+
+/* An address has no id: the node must have the controller's role, and the host must be one of its names. */
+static bool is_own_server(const struct broker_options *options, struct str server)
+{
+    struct controller_address address;
+    char machine[CONTROLLER_HOST_MAX] = "";
+
+    if (!str_list_has(str_of(options->process_roles), STR_LITERAL("controller")) ||
+        !read_controller(server, &address))
+        return false;
+    return listener_host_is_loopback(address.host) || listener_host_is_wildcard(address.host) ||
+           listeners_name_host(options->listeners, address.host) ||
+           listeners_name_host(options->advertised_listeners, address.host) ||
+           (gethostname(machine, sizeof machine - 1) == 0 && strcasecmp(machine, address.host) == 0);
+}
+
+/* Brokers that find each other through ZooKeeper would each start a cluster of their own. */
+static enum pst_status check_zookeeper(const struct broker_options *options, struct buf *reason)
+{
+    static const char *const counts[] = {"node.id", "default.replication.factor", "min.insync.replicas",
+                                         "offsets.topic.replication.factor",
+                                         "transaction.state.log.replication.factor"};
+
+    for (size_t i = 0; i < sizeof counts / sizeof counts[0] && options->names_zookeeper; i++) {
+        const struct option_row *row = options_find(counts[i]);
+
+        if (options_is_set(options, row) && options_number(options, row) > 1)
+            return options_refuse(
+                options, counts[i], reason,
+                "with zookeeper.connect this describes one of several brokers, but Penstock "
+                "does not use ZooKeeper and would start a separate cluster. For a cluster, set "
+                "process.roles=broker and " SERVERS ". For a single node, delete zookeeper.connect");
+    }
+    return PST_OK;
+}
+
+static enum pst_status check_alone(const struct broker_options *options, struct buf *reason)
+{
+    struct str voter = str_null();
+    struct str server = str_null();
+    unsigned voters = count_controllers(options->controller_quorum_voters, &voter);
+    unsigned servers = count_controllers(options->controller_quorum_bootstrap_servers, &server);
+
+    if (voters > 1 || (voters == 1 && !is_own_voter(options, voter)))
+        return options_refuse(options, VOTERS, reason, CLUSTER_NO_QUORUM_MEMBER);
+    if (servers > 1 || (servers == 1 && voters == 0 && !is_own_server(options, server)))
+        return options_refuse(options, SERVERS, reason, CLUSTER_NO_QUORUM_MEMBER);
+    return check_zookeeper(options, reason);
+}
+
+enum pst_status cluster_options_check(const struct broker_options *options, struct buf *reason)
+{
+    struct controller_addresses controllers;
+    struct listener_addresses listeners;
+    struct listener_addresses advertised;
+    struct buf fault;
+    enum pst_status status;
+
+    if (!options_join_cluster(options))
+        return check_alone(options, reason);
+    if (options_controllers(options, &controllers, reason) != PST_OK ||
+        check_selector(options, reason) != PST_OK)
+        return PST_INVALID;
+    buf_init(&fault, 4096);
+    status = listeners_check(options, &listeners, &advertised, &fault);
+    buf_free(&fault);
+    if (status == PST_OK && listeners_find_inter_broker(options, &advertised) < 0)
+        return options_refuse(options, "inter.broker.listener.name", reason,
+                              "none of the listeners is for other brokers: name the one they shall use");
+    return PST_OK; /* what is wrong with the listeners is told elsewhere */
+}
+
+void cluster_options_warn(const struct broker_options *options, struct buf *messages)
+{
+    if (options_join_cluster(options))
+        return;
+    if (has_role_of_broker(options))
+        buf_append_text(messages, "warning: process.roles: this broker is a cluster of its own, because no "
+                                  "controllers are named; " SERVERS " has it join theirs\n");
+    if (options->default_replication_factor > 1)
+        buf_printf(messages,
+                   "warning: default.replication.factor=%" PRId64
+                   " counts as 1: a broker alone has one replica of everything\n",
+                   options->default_replication_factor);
+}
+
+void cluster_options_settle(struct broker_options *options)
+{
+    if (!options_join_cluster(options))
+        options->default_replication_factor = 1;
+}

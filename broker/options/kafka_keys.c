@@ -1,0 +1,80 @@
+#include "broker/options/kafka_keys.h"
+
+#include <fnmatch.h>
+
+#define NO_POLICY                                                                                            \
+    "Penstock has no policies, so clients could give topics any settings. If that is acceptable, delete "    \
+    "the setting"
+#define NO_CLASSES                                                                                           \
+    "Penstock cannot load Java classes, so users could get other names or permissions. If that is "          \
+    "acceptable, delete the setting"
+#define NO_PROVIDERS                                                                                         \
+    "Penstock uses OpenSSL, so the checks of this Java provider would not apply. If that is acceptable, "    \
+    "delete the setting"
+#define CONFLUENT_TIER                                                                                       \
+    "Penstock cannot read or write Confluent's tiered storage. Copy the topics with MirrorMaker to a "       \
+    "broker without this setting"
+#define ADVERTISED                       "advertised.listeners has the address for clients"
+#define BROKER_LOGIN                     "Penstock logs in to other nodes with PLAIN, SCRAM or a certificate"
+#define CONFLUENT                        "the setting belongs to Confluent's broker"
+#define CONTROLLERS                      "only Kafka's controllers use it"
+#define FIXED                            "Penstock chooses this itself"
+#define INTERNAL                         "the setting tunes a part of Kafka that Penstock does not have"
+#define METADATA_LOG                     "metadata.log.max.record.bytes.between.snapshots limits the metadata log"
+#define METRICS                          "Penstock serves its metrics to Prometheus, at /metrics"
+#define NO_SHARE_GROUPS                  "Penstock has no share groups"
+#define NO_TIERED_STORAGE                "Penstock has no tiered storage, and does not open topics that use it"
+#define REMOVED                          "Kafka 4 has removed the setting"
+
+#define NOTE(pattern, reason)            {pattern, KAFKA_KEY_NOTE, "", reason},
+#define WARN(pattern, reason)            {pattern, KAFKA_KEY_WARN, "", reason},
+#define REFUSE(pattern, allowed, reason) {pattern, KAFKA_KEY_REFUSE, allowed, reason},
+static const struct kafka_key keys[] = {
+#include "broker/options/kafka_keys.def"
+};
+
+const struct kafka_key *kafka_key_find(const char *key)
+{
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        if (fnmatch(keys[i].pattern, key, 0) == 0)
+            return &keys[i];
+    }
+    return NULL;
+}
+
+bool kafka_key_refuses(const struct kafka_key *row, struct str value)
+{
+    return row->verdict == KAFKA_KEY_REFUSE && value.length > 0 && !str_list_has(str_of(row->allowed), value);
+}
+
+enum pst_status kafka_key_report(const struct kafka_key *row, const char *key, struct str value,
+                                 const char *where, struct buf *messages)
+{
+    if (row->verdict != KAFKA_KEY_REFUSE) {
+        buf_printf(messages, "%s: %s: %s has no effect: %s\n",
+                   row->verdict == KAFKA_KEY_WARN ? "warning" : "note", where, key, row->reason);
+        return PST_OK;
+    }
+    if (!kafka_key_refuses(row, value))
+        return PST_OK; /* it asks for what Penstock does */
+    buf_printf(messages, "error: %s: %s=%.*s: %s", where, key, STR_FORMAT(value), row->reason);
+    if (row->allowed[0] != '\0')
+        buf_printf(messages, " (accepted: %s)", row->allowed);
+    buf_put_u8(messages, '\n');
+    return PST_INVALID;
+}
+
+/* AlterConfigs stores the other keys of the table, because Kafka's brokers in the same cluster may use them.
+ */
+bool kafka_key_is_static(const char *key)
+{
+    static const char read_only[] =
+        "queued.max.requests,num.recovery.threads.per.data.dir,transaction.state.log.load.buffer.size,"
+        "transaction.abort.timed.out.transaction.cleanup.interval.ms,"
+        "share.coordinator.state.topic.replication.factor,share.coordinator.state.topic.min.isr,"
+        "group.coordinator.rebalance.protocols,early.start.listeners,ssl.protocol,"
+        "ssl.secure.random.implementation";
+    const struct kafka_key *row = kafka_key_find(key);
+
+    return row != NULL && (row->verdict == KAFKA_KEY_REFUSE || str_list_has(str_of(read_only), str_of(key)));
+}

@@ -1,0 +1,33 @@
+/* What happens to a setting of Kafka's that Penstock does not obey; kafka_keys.def is the table.
+ *
+ * The broker never drops a setting that restricts clients or protects data: it refuses to start instead.
+ * Threads: any. */
+#ifndef PENSTOCK_BROKER_OPTIONS_KAFKA_KEYS_H
+#define PENSTOCK_BROKER_OPTIONS_KAFKA_KEYS_H
+
+#include "common/buf.h"
+
+enum kafka_key_verdict {
+    KAFKA_KEY_NOTE,
+    KAFKA_KEY_WARN,
+    KAFKA_KEY_REFUSE,
+};
+
+struct kafka_key {
+    const char *pattern;
+    enum kafka_key_verdict verdict;
+    const char *allowed; /* KAFKA_KEY_REFUSE: the harmless values, separated by commas */
+    const char *reason;
+};
+
+/* `key` is without "listener.name.LISTENER.".  NULL: the table has no row for it. */
+const struct kafka_key *kafka_key_find(const char *key);
+bool kafka_key_refuses(const struct kafka_key *row, struct str value);
+/* Appends one line about the setting `key`=`value`, which `row` matches.  `where` is "file:12" or the like.
+ * PST_INVALID: the line is an error, and the broker must not start. */
+MUST_CHECK enum pst_status kafka_key_report(const struct kafka_key *row, const char *key, struct str value,
+                                            const char *where, struct buf *messages);
+/* Whether AlterConfigs must reject a key that is no option. */
+bool kafka_key_is_static(const char *key);
+
+#endif

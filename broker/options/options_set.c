@@ -1,0 +1,361 @@
+/* Setting options by their keys: from files, the command line, and what clients alter. */
+#include "broker/options/config_providers.h"
+#include "broker/options/kafka_keys.h"
+#include "broker/options/options_internal.h"
+#include "common/os/file_ops.h"
+#include "common/text/properties.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* Older names. */
+static const struct {
+    const char *key;
+    const char *of;
+} synonyms[] = {
+    {"broker.id", "node.id"},
+    {"log.dir", "log.dirs"},
+};
+
+bool options_is_known(const char *key)
+{
+    for (size_t i = 0; i < sizeof synonyms / sizeof synonyms[0]; i++) {
+        if (strcmp(key, synonyms[i].key) == 0)
+            return true;
+    }
+    return kafka_key_is_static(key);
+}
+
+static unsigned edit_distance(const char *a, const char *b)
+{
+    unsigned row[128];
+    size_t length = strlen(b);
+
+    if (length >= 128 || strlen(a) >= 128)
+        return 128;
+    for (size_t k = 0; k <= length; k++)
+        row[k] = (unsigned)k;
+    for (size_t i = 1; a[i - 1] != '\0'; i++) {
+        unsigned diagonal = row[0];
+
+        row[0] = (unsigned)i;
+        for (size_t k = 1; k <= length; k++) {
+            unsigned above = row[k];
+            unsigned best = diagonal + (a[i - 1] != b[k - 1]);
+
+            if (above + 1 < best)
+                best = above + 1;
+            if (row[k - 1] + 1 < best)
+                best = row[k - 1] + 1;
+            row[k] = best;
+            diagonal = above;
+        }
+    }
+    return row[length];
+}
+
+/* The rest of the key after the next dot; NULL: there is none. */
+static const char *after_dot(const char *key)
+{
+    const char *dot = strchr(key, '.');
+
+    return dot == NULL ? NULL : dot + 1;
+}
+
+/* Where the name of the listener begins; NULL: the key is for all listeners. */
+static const char *listener_in(const char *key)
+{
+    return strncmp(key, LISTENER_PREFIX, strlen(LISTENER_PREFIX)) == 0 ? key + strlen(LISTENER_PREFIX) : NULL;
+}
+
+static void warn_unknown(const char *key, const char *where, struct buf *messages)
+{
+    const char *listener = listener_in(key);
+    const char *base = listener == NULL ? key : after_dot(listener);
+    const char *nearest = NULL;
+    const char *nearest_base = key;
+    unsigned best = 6; /* further away is no typing error */
+    unsigned count;
+    const struct option_row *rows = options_rows(&count);
+
+    for (; base != NULL; base = listener == NULL ? NULL : after_dot(base)) {
+        for (unsigned i = 0; i < count; i++) {
+            unsigned distance = edit_distance(base, rows[i].key);
+
+            if (distance < best && (listener == NULL || (rows[i].flags & PER_LISTENER) != 0)) {
+                best = distance;
+                nearest = rows[i].key;
+                nearest_base = base;
+            }
+        }
+    }
+    buf_printf(messages, "warning: %s: unknown option '%s'", where, key);
+    if (nearest != NULL)
+        buf_printf(messages, ", did you mean '%.*s%s'?", (int)(nearest_base - key), key, nearest);
+    buf_put_u8(messages, '\n');
+}
+
+/* The verdict on one of Kafka's keys, which may belong to a listener or a mechanism; NULL: there is none. */
+static const struct kafka_key *find_verdict(const char *key)
+{
+    const struct kafka_key *found = NULL;
+
+    if (listener_in(key) == NULL)
+        return kafka_key_find(key);
+    for (const char *base = after_dot(listener_in(key)); base != NULL; base = after_dot(base)) {
+        const struct kafka_key *row = kafka_key_find(base);
+
+        if (row != NULL && (found == NULL || row->verdict > found->verdict))
+            found = row;
+    }
+    return found;
+}
+
+bool options_is_refused(const char *key, struct str value)
+{
+    const struct kafka_key *verdict = find_verdict(key);
+
+    return verdict != NULL && kafka_key_refuses(verdict, option_trim(value));
+}
+
+/* A few options are kept only so that DescribeConfigs can show them. */
+static void report_unused_option(const struct broker_options *options, const struct option_row *row,
+                                 const struct option_source *source, struct buf *messages)
+{
+    if ((row->flags & NO_EFFECT) != 0 && !options->strict_providers)
+        buf_printf(messages, "note: %s: %s has no effect: %s\n", source->where, source->key,
+                   kafka_key_find(row->key)->reason);
+}
+
+static void warn_mechanism_only(const struct option_row *row, const struct option_source *source,
+                                struct buf *messages)
+{
+    buf_printf(messages,
+               "warning: %s: %s is without effect: it counts as " LISTENER_PREFIX
+               "LISTENER.MECHANISM.%s only, "
+               "both in lower case\n",
+               source->where, source->key, row->key);
+}
+
+/* ---- references ---- */
+
+static const char *get_provider_setting(const void *options, const char *key)
+{
+    return options_written(options, key);
+}
+
+/* Appends what the text stands for.  *ret_found: it has references. */
+static enum pst_status resolve(const struct broker_options *options, struct str text, struct buf *out,
+                               bool *ret_found, struct buf *reason)
+{
+    const struct config_providers providers = {get_provider_setting, options};
+
+    if (!options->strict_providers || options_written(options, CONFIG_PROVIDERS_KEY) != NULL)
+        return config_providers_resolve(&providers, text, out, ret_found, reason);
+    *ret_found = false;
+    buf_append_str(out, text);
+    return out->status;
+}
+
+#define VALUE_BYTES_MAX (4u << 20)
+
+/* `key`: under which the value is kept. */
+static enum pst_status read_setting(struct broker_options *options, const struct option_row *row,
+                                    const char *key, const struct option_source *source,
+                                    union option_value *ret, struct buf *messages)
+{
+    struct buf text;
+    struct buf reason;
+    bool found;
+    enum pst_status status;
+
+    buf_init(&text, VALUE_BYTES_MAX);
+    buf_init(&reason, VALUE_BYTES_MAX);
+    status = resolve(options, source->text, &text, &found, &reason);
+    if (status == PST_INVALID)
+        buf_printf(messages, "error: %s: %s: %.*s\n", source->where, source->key,
+                   STR_FORMAT(buf_view(&reason)));
+    if (status == PST_OK)
+        status = option_value_read(row, buf_view(&text), source, ret, messages);
+    if (status == PST_OK && options_keep_written(options, key, found ? source->text.at : NULL) != PST_OK) {
+        if (row->type == OPTION_TYPE_STR)
+            free(ret->text);
+        status = PST_NOMEM;
+    }
+    buf_free(&reason);
+    buf_free(&text);
+    return status;
+}
+
+static enum pst_status keep_provider_setting(struct broker_options *options, const char *key,
+                                             struct str value)
+{
+    char *text = str_dup(value);
+    enum pst_status status = text == NULL ? PST_NOMEM : options_keep_written(options, key, text);
+
+    free(text);
+    return status;
+}
+
+/* ---- setting ---- */
+
+static enum pst_status set_row(struct broker_options *options, const struct option_row *row,
+                               const struct option_source *source, struct buf *messages)
+{
+    union option_value value;
+    enum pst_status status = read_setting(options, row, row->key, source, &value, messages);
+
+    if (status != PST_OK)
+        return status;
+    options_store(options, row, value);
+    options_mark_set(options, row, true);
+    report_unused_option(options, row, source, messages);
+    if ((row->flags & MECHANISM_ONLY) == MECHANISM_ONLY && value.text[0] != '\0')
+        warn_mechanism_only(row, source, messages);
+    return PST_OK;
+}
+
+/* The row that a key of a listener is about; NULL: none. */
+static const struct option_row *row_of_listener_key(const char *listener, bool *ret_mechanism)
+{
+    const struct option_row *row = NULL;
+    unsigned names = 0;
+
+    for (const char *base = after_dot(listener); base != NULL && row == NULL; base = after_dot(base)) {
+        row = options_find(base);
+        names++;
+    }
+    *ret_mechanism = names > 1;
+    return row;
+}
+
+static enum pst_status set_of_listener(struct broker_options *options, const struct option_row *row,
+                                       bool has_mechanism, const struct option_source *source,
+                                       struct buf *messages)
+{
+    union option_value value;
+    enum pst_status status;
+
+    if ((row->flags & PER_LISTENER) == 0) {
+        buf_printf(messages, "warning: %s: %s is without effect: all listeners have the same %s\n",
+                   source->where, source->key, row->key);
+        return PST_OK;
+    }
+    if ((row->flags & MECHANISM_ONLY) == MECHANISM_ONLY && !has_mechanism) {
+        warn_mechanism_only(row, source, messages);
+        return PST_OK;
+    }
+    status = read_setting(options, row, source->key, source, &value, messages);
+    return status == PST_OK ? options_store_of_listener(options, source->key, row, value) : status;
+}
+
+const struct option_row *options_find_base(const char *key)
+{
+    const char *listener = listener_in(key);
+    bool has_mechanism;
+
+    return listener == NULL ? options_find(key) : row_of_listener_key(listener, &has_mechanism);
+}
+
+/* An older name yields to the current one, but overrides an earlier use of itself. */
+static enum pst_status set_by_synonym(struct broker_options *options, size_t index,
+                                      const struct option_source *source, struct buf *messages)
+{
+    const struct option_row *row = options_find(synonyms[index].of);
+
+    if (options_is_set(options, row) && (options->set_by_synonym & 1u << index) == 0) {
+        buf_printf(messages, "warning: %s: %s is without effect beside %s\n", source->where, source->key,
+                   row->key);
+        return PST_OK;
+    }
+    options->set_by_synonym |= (uint8_t)(1u << index);
+    return set_row(options, row, source, messages);
+}
+
+enum pst_status options_set(struct broker_options *options, const char *key, const char *value,
+                            const char *where, struct buf *messages)
+{
+    const struct option_source source = {where, key, str_of(value)};
+    const char *listener = listener_in(key);
+    bool has_mechanism = false;
+    const struct option_row *row =
+        listener == NULL ? options_find(key) : row_of_listener_key(listener, &has_mechanism);
+    const struct kafka_key *verdict;
+
+    if (strncmp(key, CONFIG_PROVIDERS_KEY, strlen(CONFIG_PROVIDERS_KEY)) == 0)
+        return keep_provider_setting(options, key, option_trim(source.text));
+    for (size_t i = 0; i < sizeof synonyms / sizeof synonyms[0]; i++) {
+        if (strcmp(key, synonyms[i].of) == 0)
+            options->set_by_synonym &= (uint8_t) ~(1u << i);
+        if (strcmp(key, synonyms[i].key) == 0)
+            return set_by_synonym(options, i, &source, messages);
+    }
+    if (row != NULL)
+        return listener != NULL ? set_of_listener(options, row, has_mechanism, &source, messages)
+                                : set_row(options, row, &source, messages);
+    if (strcmp(key, "zookeeper.connect") == 0)
+        options->names_zookeeper = option_trim(source.text).length > 0;
+    verdict = find_verdict(key);
+    if (verdict != NULL)
+        return kafka_key_report(verdict, key, option_trim(source.text), where, messages);
+    warn_unknown(key, where, messages);
+    return PST_OK;
+}
+
+struct loading {
+    struct broker_options *options;
+    const char *path;
+    struct buf *messages;
+    bool failed;
+};
+
+/* Before the rest, whose references need them. */
+static enum pst_status load_provider_setting(void *arg, const char *key, const char *value, unsigned line)
+{
+    const struct loading *loading = arg;
+
+    (void)line;
+    return strncmp(key, CONFIG_PROVIDERS_KEY, strlen(CONFIG_PROVIDERS_KEY)) == 0
+               ? keep_provider_setting(loading->options, key, option_trim(str_of(value)))
+               : PST_OK;
+}
+
+static enum pst_status load_entry(void *arg, const char *key, const char *value, unsigned line)
+{
+    struct loading *loading = arg;
+    char where[512];
+    enum pst_status status;
+
+    snprintf(where, sizeof where, "%s:%u", loading->path, line);
+    status = options_set(loading->options, key, value, where, loading->messages);
+    if (status == PST_INVALID) {
+        loading->failed = true;
+        return PST_OK; /* report the other mistakes too */
+    }
+    return status;
+}
+
+#define FILE_BYTES_MAX (1u << 20)
+
+enum pst_status options_load(struct broker_options *options, const char *path, struct buf *messages)
+{
+    struct loading loading = {options, path, messages, false};
+    char *text;
+    size_t length;
+    enum pst_status status = file_read_all(path, FILE_BYTES_MAX, &text, &length);
+
+    if (status != PST_OK) {
+        buf_printf(messages, "error: %s: %s\n", path, pst_status_text(status));
+        return status;
+    }
+    if (length >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0)) {
+        buf_printf(messages, "error: %s: written as UTF-16: save it as UTF-8\n", path);
+        status = PST_INVALID;
+    } else {
+        status = properties_each(str_of_bytes(text, length), load_provider_setting, &loading);
+        if (status == PST_OK)
+            status = properties_each(str_of_bytes(text, length), load_entry, &loading);
+    }
+    free(text);
+    return status == PST_OK && loading.failed ? PST_INVALID : status;
+}

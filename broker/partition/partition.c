@@ -1,0 +1,379 @@
+#include "broker/partition/partition_internal.h"
+
+#include "common/bug.h"
+#include "common/os/delay_point.h"
+#include "protocol/error_codes.h"
+#include "protocol/record_batch.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+struct partition *partition_new(const struct partition_env *env, struct str topic,
+                                const struct uuid *topic_id, int32_t index, struct log *log)
+{
+    struct partition *partition = calloc(1, sizeof *partition);
+
+    if (partition == NULL)
+        return NULL;
+    partition->topic = str_dup(topic);
+    if (partition->topic == NULL) {
+        free(partition);
+        return NULL;
+    }
+    partition->env = env;
+    partition->topic_length = topic.length;
+    partition->topic_id = *topic_id;
+    partition->index = index;
+    atomic_init(&partition->log, log);
+    partition->internal = str_equal(topic, STR_LITERAL("__consumer_offsets")) ||
+                          str_equal(topic, STR_LITERAL("__transaction_state"));
+    atomic_init(&partition->references, 1);
+    atomic_init(&partition->leader, METADATA_NO_LEADER);
+    atomic_init(&partition->is_led, env == NULL);
+    pthread_mutex_init(&partition->following, NULL);
+    pthread_mutex_init(&partition->lock, NULL);
+    replication_init(&partition->replication, log == NULL ? 0 : log_last_high_watermark(log));
+    list_init(&partition->promises);
+    pthread_mutex_init(&partition->waiters_lock, NULL);
+    list_init(&partition->waiters);
+    return partition;
+}
+
+struct partition *partition_ref(struct partition *partition)
+{
+    atomic_fetch_add_explicit(&partition->references, 1, memory_order_relaxed);
+    return partition;
+}
+
+void partition_unref(struct partition *partition)
+{
+    if (partition == NULL || atomic_fetch_sub_explicit(&partition->references, 1, memory_order_acq_rel) != 1)
+        return;
+    BUG_ON(!list_is_empty(&partition->waiters) || !list_is_empty(&partition->promises));
+    free(partition->put_off);
+    replication_free(&partition->replication);
+    pthread_mutex_destroy(&partition->lock);
+    pthread_mutex_destroy(&partition->following);
+    pthread_mutex_destroy(&partition->waiters_lock);
+    free(partition->topic);
+    free(partition);
+}
+
+void partition_wait_unused(struct partition *partition)
+{
+    partition_dismiss(partition);
+    partition_end_promises(partition);
+    partition_notify(partition);
+    while (atomic_load_explicit(&partition->references, memory_order_acquire) > 1)
+        usleep(200); /* requests hold it for microseconds; parked fetches were just woken */
+}
+
+struct str partition_topic(const struct partition *partition)
+{
+    return str_of_bytes(partition->topic, partition->topic_length);
+}
+
+/* ---- the log ---- */
+
+/* Newcomers count in one of two places.  An exchange stores the new log, sends newcomers to the other place
+ * and waits for this one to empty: whoever is counted there later has read the turn before, and reads the new
+ * log after. */
+struct log *partition_enter_any(struct partition *partition, unsigned *ret_visit)
+{
+    unsigned visit = atomic_load(&partition->visit_turn) & 1;
+    struct log *log;
+
+    atomic_fetch_add(&partition->visitors[visit], 1);
+    log = atomic_load(&partition->log);
+    *ret_visit = visit;
+    if (log == NULL)
+        partition_leave(partition, visit);
+    return log;
+}
+
+struct log *partition_enter(struct partition *partition, unsigned *ret_visit)
+{
+    struct log *log = partition_enter_any(partition, ret_visit);
+
+    if (log == NULL || !log_is_offline(log))
+        return log;
+    partition_leave(partition, *ret_visit);
+    return NULL;
+}
+
+void partition_leave(struct partition *partition, unsigned visit)
+{
+    atomic_fetch_sub(&partition->visitors[visit], 1);
+}
+
+struct log *partition_log(const struct partition *partition)
+{
+    return atomic_load_explicit(&partition->log, memory_order_relaxed);
+}
+
+struct log *partition_exchange_log(struct partition *partition, struct log *log)
+{
+    struct log *before = partition_swap_log(partition, log);
+
+    partition_notify(partition);
+    for (int i = 0; i < 2; i++) { /* both places: somebody may have read the turn long ago */
+        unsigned visit = atomic_fetch_add(&partition->visit_turn, 1) & 1;
+
+        while (atomic_load(&partition->visitors[visit]) > 0)
+            usleep(200); /* a visit ends with a request, or with a sync */
+    }
+    partition_publish_mark(partition);
+    return before;
+}
+
+enum pst_status partition_status(struct partition *partition)
+{
+    unsigned visit;
+
+    if (atomic_load_explicit(&partition->deleted, memory_order_acquire))
+        return PST_NOT_FOUND;
+    if (partition_enter(partition, &visit) == NULL)
+        return PST_OFFLINE;
+    partition_leave(partition, visit);
+    return PST_OK;
+}
+
+/* ---- appending ---- */
+
+static void refuse_partition_append(struct log_append *append, enum append_outcome outcome)
+{
+    append->outcome = outcome;
+    append->base_offset = append->end_offset = append->append_time_ms = append->log_start_offset = -1;
+    append->bad = NULL;
+    append->text = NULL;
+    append->wait_for_flush = false;
+}
+
+static enum compress_codec append_codec(const struct log_append *append)
+{
+    return (enum compress_codec)(load_be16(append->bytes + RECORD_BATCH_ATTRIBUTES_AT) &
+                                 RECORD_BATCH_CODEC_MASK);
+}
+
+/* How many of them are no work for a worker; what comes after such a one must not overtake it. */
+static unsigned count_ready(const struct log *log, const struct log_append *appends, unsigned count)
+{
+    unsigned ready = 0;
+
+    while (ready < count && !log_append_blocks(log, append_codec(&appends[ready])))
+        ready++;
+    return ready;
+}
+
+static enum delay_point delay_after(const struct partition *partition, const struct log_append *append)
+{
+    if (append->origin == APPEND_FROM_CLIENT)
+        return DELAY_PRODUCE;
+    return partition->internal ? DELAY_COORDINATOR : DELAY_MARKER;
+}
+
+static void append_to_log(struct partition *partition, struct log_append *appends, unsigned count,
+                          bool may_block)
+{
+    enum append_outcome refusal = APPEND_OFFLINE;
+    uint64_t appended_bytes = 0;
+    unsigned taken = 0;
+    unsigned visit;
+    struct log *log = partition_enter(partition, &visit);
+
+    for (unsigned i = 0; i < count; i++)
+        if (appends[i].leader_epoch == PARTITION_ANY_EPOCH)
+            appends[i].leader_epoch = partition_leader_epoch(partition);
+    if (log != NULL && !partition_is_led(partition)) {
+        refusal = APPEND_STALE_LEADER;
+    } else if (log != NULL && !atomic_load_explicit(&partition->deleted, memory_order_acquire)) {
+        refusal = APPEND_BLOCKS;
+        taken = may_block ? count : count_ready(log, appends, count);
+        if (may_block)
+            log_append_prepare(log);
+        delay_point(DELAY_BEFORE_APPEND);
+        log_append(log, appends, taken);
+        if (delay_point_hook != NULL)
+            delay_point(delay_after(partition, appends));
+    }
+    if (log != NULL)
+        partition_leave(partition, visit);
+    for (unsigned i = 0; i < taken; i++)
+        appended_bytes += appends[i].outcome == APPEND_OK ? appends[i].size_bytes : 0;
+    for (unsigned i = taken; i < count; i++)
+        refuse_partition_append(&appends[i], refusal);
+    for (unsigned i = 0; i < count;
+         i++) /* whatever the role is by now: only `lock` can tell what that means */
+        appends[i].wait_for_replicas = partition->env != NULL;
+    if (appended_bytes == 0)
+        return;
+    atomic_fetch_add_explicit(&partition->written_bytes, appended_bytes, memory_order_relaxed);
+    if (!atomic_load_explicit(&partition->has_followers, memory_order_relaxed)) {
+        partition_notify(partition);
+        return;
+    }
+    partition_wake(partition, NEWS_FOR_REPLICAS); /* consumers see it when the others have it */
+    if (atomic_load_explicit(&partition->leads_alone, memory_order_relaxed))
+        partition_move_mark(partition);
+}
+
+void partition_append(struct partition *partition, struct log_append *appends, unsigned count)
+{
+    append_to_log(partition, appends, count, false);
+}
+
+void partition_append_blocking(struct partition *partition, struct log_append *append)
+{
+    append_to_log(partition, append, 1, true);
+}
+
+void partition_append_patiently(struct partition *partition, struct log_append *append)
+{
+    append_to_log(partition, append, 1, true);
+    while (append->outcome == APPEND_MOVING) {
+        usleep(500);
+        append_to_log(partition, append, 1, true);
+    }
+}
+
+bool partition_is_moving(struct partition *partition)
+{
+    unsigned visit;
+    struct log *log = partition_enter(partition, &visit);
+    bool moving = log != NULL && log_is_paused(log);
+
+    if (log != NULL)
+        partition_leave(partition, visit);
+    return moving;
+}
+
+enum pst_status partition_make_safe(struct partition *partition)
+{
+    enum pst_status status;
+    unsigned visit;
+    struct log *log = partition_enter(partition, &visit);
+
+    if (log == NULL)
+        return PST_OFFLINE;
+    status = log_flush(log);
+    partition_leave(partition, visit);
+    return status;
+}
+
+/* ---- reading ---- */
+
+static int64_t end_of_view(const struct log_offsets *offsets, enum partition_view view)
+{
+    switch (view) {
+    case VIEW_LAST_STABLE:
+        return offsets->last_stable;
+    case VIEW_END:
+        return offsets->end;
+    case VIEW_HIGH_WATERMARK:
+        break;
+    }
+    return offsets->high_watermark;
+}
+
+enum pst_status partition_read(struct partition *partition, struct partition_read *read)
+{
+    enum pst_status status;
+    unsigned visit;
+    struct log *log = partition_enter(partition, &visit);
+
+    if (log == NULL)
+        return PST_OFFLINE;
+    if (atomic_load_explicit(&partition->deleted, memory_order_acquire)) {
+        status = PST_NOT_FOUND;
+    } else {
+        read->offsets = log_offsets(log);
+        read->fetch.end_offset = end_of_view(&read->offsets, read->view);
+        read->fetch.names_aborted = read->view == VIEW_LAST_STABLE;
+        status = log_fetch(log, &read->fetch);
+    }
+    partition_leave(partition, visit);
+    return status;
+}
+
+void partition_warm(struct partition *partition, int64_t offset, enum partition_view view)
+{
+    struct log_offsets offsets;
+    unsigned visit;
+    struct log *log = partition_enter(partition, &visit);
+
+    if (log == NULL)
+        return;
+    offsets = log_offsets(log);
+    log_read_warm(log, offset, end_of_view(&offsets, view));
+    partition_leave(partition, visit);
+}
+
+/* ---- waiting ---- */
+
+void partition_wait(struct partition *partition, struct partition_waiter *waiter)
+{
+    pthread_mutex_lock(&partition->waiters_lock);
+    if (partition->dismissed && waiter->lose != NULL) {
+        waiter->lose(waiter);
+    } else {
+        list_push_back(&partition->waiters, &waiter->link);
+        /* Ordered before the caller's second look at the log; partition_notify reads it after the
+         * publication. */
+        atomic_fetch_add(&partition->waiter_count, 1);
+    }
+    pthread_mutex_unlock(&partition->waiters_lock);
+}
+
+void partition_dismiss(struct partition *partition)
+{
+    pthread_mutex_lock(&partition->waiters_lock);
+    partition->dismissed = true;
+    LIST_FOR_EACH (link, &partition->waiters) {
+        struct partition_waiter *waiter = CONTAINER_OF(link, struct partition_waiter, link);
+
+        if (waiter->lose == NULL)
+            continue;
+        list_remove(link);
+        atomic_fetch_sub(&partition->waiter_count, 1);
+        waiter->lose(waiter);
+    }
+    pthread_mutex_unlock(&partition->waiters_lock);
+}
+
+void partition_wait_end(struct partition *partition, struct partition_waiter *waiter)
+{
+    pthread_mutex_lock(&partition->waiters_lock);
+    if (!list_is_empty(&waiter->link)) {
+        list_remove(&waiter->link);
+        atomic_fetch_sub(&partition->waiter_count, 1);
+    }
+    pthread_mutex_unlock(&partition->waiters_lock);
+}
+
+static bool is_news_for(enum partition_news news, enum partition_view view)
+{
+    return news == NEWS_FOR_ALL ||
+           (news != NEWS_TO_NOTE && (news == NEWS_FOR_REPLICAS) == (view == VIEW_END));
+}
+
+void partition_wake(struct partition *partition, enum partition_news news)
+{
+    atomic_thread_fence(memory_order_seq_cst); /* pairs with the increment in partition_wait */
+    if (atomic_load_explicit(&partition->waiter_count, memory_order_relaxed) == 0)
+        return;
+    pthread_mutex_lock(&partition->waiters_lock);
+    LIST_FOR_EACH (link, &partition->waiters) {
+        struct partition_waiter *waiter = CONTAINER_OF(link, struct partition_waiter, link);
+
+        if (is_news_for(news, waiter->view))
+            waiter->wake(waiter);
+        else if (waiter->note != NULL)
+            waiter->note(waiter);
+    }
+    pthread_mutex_unlock(&partition->waiters_lock);
+}
+
+void partition_notify(struct partition *partition)
+{
+    partition_wake(partition, NEWS_FOR_ALL);
+}

@@ -1,0 +1,491 @@
+/* Who leads a partition, and what its leader knows of the other replicas. */
+#include "broker/partition/isr_counts.h"
+#include "broker/partition/partition_internal.h"
+#include "common/os/logger.h"
+#include "protocol/error_codes.h"
+
+#include <stdlib.h>
+
+static int64_t partition_now_ms(const struct partition *partition)
+{
+    return clock_monotonic_us(partition->env->clock) / 1000;
+}
+
+/* ---- the high watermark ---- */
+
+/* `lock`.  Says what others read without it. */
+static void publish_replication(struct partition *partition)
+{
+    const struct replication *replication = &partition->replication;
+    int32_t in_sync = replication_count_in_sync(replication);
+
+    isr_counts_note(partition->in_sync, in_sync);
+    partition->in_sync = in_sync;
+    atomic_store(&partition->leads_alone, replication_leads_alone(replication));
+    atomic_store(&partition->lacks_replicas, replication_lacks_replicas(replication));
+}
+
+/* `lock`.  True: it has moved. */
+static bool move_mark(struct partition *partition, struct log *log, struct list *ended)
+{
+    struct replication *replication = &partition->replication;
+
+    if (replication->follower_count == 0 ||
+        !replication_move_mark(replication, &partition->env->replicas, log_offsets(log).end,
+                               partition_now_ms(partition)))
+        return false;
+    log_set_high_watermark(log, replication->high_watermark);
+    partition_keep_promises(partition, ended);
+    return true;
+}
+
+void partition_move_mark(struct partition *partition)
+{
+    struct list ended;
+    unsigned visit;
+    struct log *log = partition_enter(partition, &visit);
+    bool moved;
+
+    if (log == NULL)
+        return;
+    list_init(&ended);
+    pthread_mutex_lock(&partition->lock);
+    moved = move_mark(partition, log, &ended);
+    pthread_mutex_unlock(&partition->lock);
+    partition_leave(partition, visit);
+    partition_tell_ended(&ended);
+    if (moved)
+        partition_wake(partition, NEWS_FOR_CONSUMERS);
+}
+
+bool partition_leader_offsets(struct partition *partition, struct log *log, struct log_offsets *ret)
+{
+    const struct replication *replication = &partition->replication;
+    bool is_certain;
+
+    pthread_mutex_lock(&partition->lock);
+    *ret = log_offsets(log);
+    is_certain =
+        partition->env == NULL ||
+        (replication->role == REPLICA_LEADS &&
+         (replication->follower_count == 0 || replication->high_watermark >= replication->epoch_start));
+    pthread_mutex_unlock(&partition->lock);
+    return is_certain;
+}
+
+int16_t partition_start_everywhere(struct partition *partition, int64_t *ret)
+{
+    unsigned visit;
+    struct log *log = partition_enter_any(partition, &visit);
+    int16_t error = KAFKA_NONE;
+
+    *ret = -1;
+    if (log == NULL)
+        return KAFKA_KAFKA_STORAGE_ERROR;
+    pthread_mutex_lock(&partition->lock);
+    if (partition->env == NULL)
+        *ret = log_offsets(log).start;
+    else if (partition->replication.role == REPLICA_LEADS)
+        *ret = replication_start_everywhere(&partition->replication, &partition->env->replicas,
+                                            log_offsets(log).start);
+    else
+        error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+    pthread_mutex_unlock(&partition->lock);
+    partition_leave(partition, visit);
+    return error;
+}
+
+bool partition_has_in_sync(struct partition *partition, int32_t broker_id)
+{
+    bool in_sync = false;
+
+    pthread_mutex_lock(&partition->lock);
+    for (int32_t i = 0; i < partition->replication.follower_count; i++)
+        in_sync |= partition->replication.followers[i].id == broker_id &&
+                   partition->replication.followers[i].in_sync;
+    pthread_mutex_unlock(&partition->lock);
+    return in_sync;
+}
+
+int32_t partition_choose_replica(struct partition *partition, int64_t offset,
+                                 bool (*fits)(void *arg, int32_t broker_id), void *arg)
+{
+    int64_t most = -1;
+    int32_t best = -1;
+
+    pthread_mutex_lock(&partition->lock);
+    for (int32_t i = 0; i < partition->replication.follower_count; i++) {
+        const struct follower *follower = &partition->replication.followers[i];
+
+        if (follower->in_sync && follower->has_come && follower->start_offset <= offset &&
+            offset <= follower->end_offset && follower->end_offset > most && fits(arg, follower->id)) {
+            most = follower->end_offset;
+            best = follower->id;
+        }
+    }
+    pthread_mutex_unlock(&partition->lock);
+    return best;
+}
+
+/* ---- who leads ---- */
+
+/* A broker that is alone leads everything, whoever had replicas before. */
+static void assign_alone(struct partition *partition, const struct metadata_partition *assigned,
+                         int32_t min_in_sync)
+{
+    int32_t wanted = min_in_sync < assigned->replica_count ? min_in_sync : assigned->replica_count;
+
+    atomic_store(&partition->leader_epoch, assigned->leader_epoch);
+    atomic_store(&partition->leader, assigned->leader);
+    atomic_store(&partition->lacks_replicas, assigned->isr_count < wanted);
+}
+
+/* The log's mark follows its end while there is no other replica. */
+static void set_log_mark(struct replication *replication, struct log *log, bool was_sole)
+{
+    bool is_sole = replication->role == REPLICA_LEADS && replication->follower_count == 0;
+
+    if (is_sole || was_sole)
+        replication->high_watermark = log_offsets(log).end;
+    log_set_high_watermark(log, is_sole ? -1 : replication->high_watermark);
+}
+
+/* `lock`. */
+static void take_role(struct partition *partition, enum replication_turn turn, struct log *log)
+{
+    struct replication *replication = &partition->replication;
+
+    if (turn == TURN_FAILED)
+        LOG_ERROR("partition.failed",
+                  "topic=%s partition=%d reason=\"out of memory, or more than %d replicas\" effect=\"it is "
+                  "neither led nor followed here\"",
+                  partition->topic, partition->index, REPLICAS_MAX);
+    if (turn == TURN_NONE || log == NULL)
+        return;
+    if (turn == TURN_LEADS)
+        replication_begin_epoch(replication, log_lead(log, replication->leader_epoch));
+    else
+        log_follow(log);
+}
+
+/* `lock`.  Promises that end go to `ended`.  Returns for whom it is news: where the same one goes on leading,
+ * no replica has to be woken, and thousands of partitions may come into sync at the same time. */
+static enum partition_news assign_role(struct partition *partition, const struct metadata_partition *assigned,
+                                       int32_t min_in_sync, struct list *ended)
+{
+    struct replication *replication = &partition->replication;
+    bool was_sole = replication->role == REPLICA_LEADS && replication->follower_count == 0;
+    struct log *log = partition_log(partition);
+    enum replication_turn turn = replication_assign(replication, &partition->env->replicas, assigned,
+                                                    min_in_sync, partition_now_ms(partition));
+
+    if (replication->role != REPLICA_LEADS) {
+        partition_break_promises(partition, ended);
+        atomic_store(&partition->is_led, false);
+    } else if (replication->follower_count > 0) { /* an append that has not seen it is below the first mark */
+        atomic_store(&partition->has_followers, true);
+    }
+    if (turn != TURN_NONE)
+        partition->asker = NULL;
+    take_role(partition, turn, log);
+    if (log != NULL) {
+        set_log_mark(replication, log, was_sole);
+        if (!move_mark(partition, log, ended))
+            partition_keep_promises(partition, ended); /* the other replicas may be gone */
+    }
+    atomic_store(&partition->leader, replication->leader);
+    atomic_store(&partition->leader_epoch, replication->leader_epoch);
+    atomic_store(&partition->has_followers,
+                 replication->role == REPLICA_LEADS && replication->follower_count > 0);
+    atomic_store(&partition->is_led, replication->role == REPLICA_LEADS);
+    publish_replication(partition);
+    return turn == TURN_NONE ? NEWS_FOR_CONSUMERS : NEWS_FOR_ALL;
+}
+
+/* An assignment that waits for a worker. */
+struct put_off {
+    struct metadata_partition assigned; /* as far as replication_assign reads it */
+    int32_t min_in_sync;
+    int32_t ids[]; /* of the replicas, then of those in sync */
+};
+
+/* `lock`.  False: out of memory. */
+static bool put_off_assignment(struct partition *partition, const struct metadata_partition *assigned,
+                               int32_t min_in_sync)
+{
+    size_t replicas = (size_t)assigned->replica_count;
+    size_t in_sync = (size_t)assigned->isr_count;
+    struct put_off *put_off = malloc(sizeof *put_off + (replicas + in_sync) * sizeof put_off->ids[0]);
+
+    if (put_off == NULL)
+        return false;
+    for (size_t i = 0; i < replicas; i++)
+        put_off->ids[i] = assigned->replicas[i];
+    for (size_t i = 0; i < in_sync; i++)
+        put_off->ids[replicas + i] = assigned->isr[i];
+    put_off->min_in_sync = min_in_sync;
+    put_off->assigned = (struct metadata_partition){.leader = assigned->leader,
+                                                    .leader_epoch = assigned->leader_epoch,
+                                                    .partition_epoch = assigned->partition_epoch,
+                                                    .replica_count = assigned->replica_count,
+                                                    .isr_count = assigned->isr_count,
+                                                    .replicas = put_off->ids,
+                                                    .isr = put_off->ids + replicas};
+    free(partition->put_off);
+    partition->put_off = put_off;
+    return true;
+}
+
+void partition_assign(struct partition *partition, const struct metadata_partition *assigned,
+                      int32_t min_in_sync)
+{
+    enum partition_news news;
+    struct list ended;
+    bool waits;
+
+    if (partition->env == NULL) {
+        assign_alone(partition, assigned, min_in_sync);
+        return;
+    }
+    list_init(&ended);
+    pthread_mutex_lock(&partition->lock);
+    waits = partition->is_taking;
+    if (waits && !partition->internal && put_off_assignment(partition, assigned, min_in_sync)) {
+        pthread_mutex_unlock(&partition->lock);
+        return;
+    }
+    if (waits) {
+        pthread_mutex_unlock(&partition->lock);
+        pthread_mutex_lock(&partition->following);
+        pthread_mutex_lock(&partition->lock);
+    }
+    news = assign_role(partition, assigned, min_in_sync, &ended);
+    pthread_mutex_unlock(&partition->lock);
+    if (waits)
+        pthread_mutex_unlock(&partition->following);
+    partition_tell_ended(&ended);
+    partition_wake(partition, news);
+}
+
+void partition_begin_taking(struct partition *partition)
+{
+    pthread_mutex_lock(&partition->following);
+    pthread_mutex_lock(&partition->lock);
+    partition->is_taking = true;
+    pthread_mutex_unlock(&partition->lock);
+}
+
+void partition_end_taking(struct partition *partition)
+{
+    struct put_off *put_off;
+    struct list ended;
+    unsigned visit;
+    struct log *log = partition_enter_any(partition, &visit); /* it stays open while its role changes */
+
+    list_init(&ended);
+    pthread_mutex_lock(&partition->lock);
+    partition->is_taking = false;
+    put_off = partition->put_off;
+    partition->put_off = NULL;
+    if (put_off != NULL)
+        (void)assign_role(partition, &put_off->assigned, put_off->min_in_sync, &ended);
+    pthread_mutex_unlock(&partition->lock);
+    if (log != NULL)
+        partition_leave(partition, visit);
+    pthread_mutex_unlock(&partition->following);
+    if (put_off == NULL)
+        return;
+    free(put_off);
+    partition_tell_ended(&ended);
+    partition_notify(partition);
+}
+
+/* `lock`. */
+static void tell_mark(const struct replication *replication, struct log *log)
+{
+    if (log == NULL)
+        return;
+    if (replication->role != REPLICA_LEADS || replication->follower_count > 0)
+        log_set_high_watermark(log, replication->high_watermark);
+}
+
+void partition_publish_mark(struct partition *partition)
+{
+    if (partition->env == NULL)
+        return;
+    pthread_mutex_lock(&partition->lock);
+    tell_mark(&partition->replication, partition_log(partition));
+    pthread_mutex_unlock(&partition->lock);
+    partition_notify(partition);
+}
+
+struct log *partition_swap_log(struct partition *partition, struct log *log)
+{
+    const struct replication *replication = &partition->replication;
+    struct log *before;
+
+    if (partition->env == NULL)
+        return atomic_exchange(&partition->log, log);
+    pthread_mutex_lock(&partition->lock);
+    if (log != NULL && replication->role == REPLICA_LEADS)
+        (void)log_lead(log, replication->leader_epoch);
+    else if (log != NULL)
+        log_follow(log);
+    tell_mark(replication, log);
+    before = atomic_exchange(&partition->log, log);
+    pthread_mutex_unlock(&partition->lock);
+    return before;
+}
+
+int32_t partition_leader(const struct partition *partition)
+{
+    return atomic_load_explicit(&partition->leader, memory_order_relaxed);
+}
+
+int16_t partition_check_leader(const struct partition *partition, int32_t client_epoch)
+{
+    return replication_check_leader(partition_is_led(partition), partition_leader_epoch(partition),
+                                    client_epoch);
+}
+
+int16_t partition_check_write(const struct partition *partition, bool replicated)
+{
+    if (atomic_load_explicit(&partition->deleted, memory_order_acquire))
+        return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    if (!partition_is_led(partition))
+        return KAFKA_NOT_LEADER_OR_FOLLOWER;
+    if (replicated && atomic_load_explicit(&partition->lacks_replicas, memory_order_relaxed))
+        return KAFKA_NOT_ENOUGH_REPLICAS;
+    return KAFKA_NONE;
+}
+
+/* ---- other replicas ---- */
+
+/* `lock`. */
+static void want_isr(struct partition *partition)
+{
+    const struct partition_env *env = partition->env;
+
+    if (env->isr_wanted != NULL)
+        env->isr_wanted(env->replicas.arg, partition);
+}
+
+/* `lock`: our epoch and the log's end belong together. */
+static int16_t take_fetch(struct partition *partition, struct log *log, const struct follower_fetch *fetch,
+                          struct epoch_end *ret_diverging)
+{
+    struct replication *replication = &partition->replication;
+    struct log_offsets offsets = log_offsets(log);
+    struct leader_log ours = {offsets.start, offsets.end, {-1, -1}};
+    uint32_t change = replication->isr_change;
+    int16_t error;
+
+    if (fetch->last_epoch >= 0)
+        log_epoch_end(log, fetch->last_epoch, replication->leader_epoch, &ours.last.epoch,
+                      &ours.last.end_offset);
+    error = replication_take_fetch(replication, &partition->env->replicas, fetch, &ours,
+                                   partition_now_ms(partition), ret_diverging);
+    if (replication->isr_change != change)
+        want_isr(partition);
+    return error;
+}
+
+int16_t partition_note_follower(struct partition *partition, const struct follower_fetch *fetch,
+                                struct epoch_end *ret_diverging)
+{
+    struct list ended;
+    unsigned visit;
+    struct log *log;
+    bool moved = false;
+    int16_t error;
+
+    *ret_diverging = (struct epoch_end){-1, -1};
+    if (partition->env == NULL) /* no replica is out there */
+        return KAFKA_NOT_LEADER_OR_FOLLOWER;
+    log = partition_enter(partition, &visit);
+    if (log == NULL)
+        return KAFKA_KAFKA_STORAGE_ERROR;
+    list_init(&ended);
+    pthread_mutex_lock(&partition->lock);
+    error = take_fetch(partition, log, fetch, ret_diverging);
+    if (error == KAFKA_NONE && ret_diverging->epoch < 0)
+        moved = move_mark(partition, log, &ended);
+    publish_replication(partition);
+    pthread_mutex_unlock(&partition->lock);
+    partition_leave(partition, visit);
+    partition_tell_ended(&ended);
+    if (moved)
+        partition_wake(partition, NEWS_FOR_CONSUMERS);
+    return error;
+}
+
+bool partition_isr_proposal(struct partition *partition, struct isr_proposal *ret)
+{
+    bool has_one;
+
+    if (partition->env == NULL)
+        return false;
+    pthread_mutex_lock(&partition->lock);
+    has_one = replication_proposal(&partition->replication, &partition->env->replicas, ret);
+    pthread_mutex_unlock(&partition->lock);
+    return has_one;
+}
+
+void partition_isr_answered(struct partition *partition, const struct isr_proposal *sent, int16_t error,
+                            const struct isr_committed *committed)
+{
+    pthread_mutex_lock(&partition->lock);
+    replication_isr_answered(&partition->replication, sent, error, committed);
+    publish_replication(partition);
+    if (error != KAFKA_NONE)
+        isr_counts_note_failure();
+    if (partition->replication.isr_state == ISR_PROPOSED)
+        want_isr(partition);
+    pthread_mutex_unlock(&partition->lock);
+    partition_move_mark(partition);
+    partition_wake(partition, NEWS_TO_NOTE); /* who is out of the set has to come, to be in it again */
+}
+
+/* `lock`. */
+static void drop_laggards(struct partition *partition, int64_t end_offset)
+{
+    uint32_t change = partition->replication.isr_change;
+
+    replication_drop_laggards(&partition->replication, &partition->env->replicas, end_offset,
+                              partition_now_ms(partition));
+    if (partition->replication.isr_change == change)
+        return;
+    want_isr(partition);
+    publish_replication(partition);
+}
+
+/* Thousands are asked each time: one visit and one lock for each. */
+void partition_tick(struct partition *partition)
+{
+    bool has_start = false; /* a new one */
+    bool has_mark = false;
+    struct list ended;
+    unsigned visit;
+    struct log *log;
+
+    if (!atomic_load_explicit(&partition->has_followers, memory_order_relaxed))
+        return;
+    list_init(&ended);
+    log = partition_enter(partition, &visit);
+    pthread_mutex_lock(&partition->lock);
+    if (log != NULL) {
+        struct log_offsets offsets = log_offsets(log);
+
+        drop_laggards(partition, offsets.end);
+        has_mark = move_mark(partition, log, &ended); /* who was about to join may have fallen back */
+        has_start = offsets.start != partition->told_start;
+        partition->told_start = offsets.start;
+    }
+    partition_end_due_promises(partition, &ended);
+    pthread_mutex_unlock(&partition->lock);
+    if (log != NULL)
+        partition_leave(partition, visit);
+    partition_tell_ended(&ended);
+    if (has_mark || has_start)
+        partition_wake(partition, has_mark ? NEWS_FOR_CONSUMERS : NEWS_TO_NOTE);
+}

@@ -1,0 +1,315 @@
+#include "broker/partition/partition_reader.h"
+
+#include <stdlib.h>
+
+#define WARMINGS_MAX 10
+
+/* ---- reading ---- */
+
+enum outcome {
+    ENOUGH, /* the records are there */
+    TOO_LITTLE,
+    COLD,
+};
+
+/* What one look has found. */
+struct reading {
+    int64_t bytes;
+    int64_t readable_bytes;
+    bool failed; /* a partition cannot be read */
+    bool cold;
+};
+
+static void drop_part_records(struct reader_part *part)
+{
+    segment_unref(part->read.fetch.slice.segment);
+    free(part->read.fetch.aborted);
+    part->read.fetch = (struct log_fetch){.slice.fd = -1};
+}
+
+static void drop_read_records(struct partition_reader *reader)
+{
+    for (struct reader_part *part = reader->first; part != NULL; part = part->next)
+        drop_part_records(part);
+}
+
+/* False: it cannot be read. */
+static bool check_and_read(struct reader_part *part, int64_t room, bool first_whole)
+{
+    int64_t length_max = part->bytes_max < room ? part->bytes_max : room;
+
+    part->cold = false; /* a log start that has risen over the offset meanwhile ends the warming */
+    part->status = PST_OK;
+    if (part->partition == NULL || (part->reader->may_read != NULL && !part->reader->may_read(part)))
+        return false;
+    if (part->held)
+        length_max = 0;
+    part->read.view = part->reader->view;
+    part->read.fetch = (struct log_fetch){.offset = part->offset,
+                                          .length_max = length_max > 0 ? (uint32_t)length_max : 0,
+                                          .first_whole = first_whole && !part->held};
+    part->status = partition_read(part->partition, &part->read);
+    part->cold = part->status == PST_AGAIN && (length_max > 0 || part->read.fetch.first_whole);
+    return part->status == PST_OK || part->status == PST_AGAIN;
+}
+
+/* may_read checks the role without a lock.  If the leader epoch has changed by the end of the read, records
+ * and high watermark may be another leader's, so both steps are done again. */
+static bool read_reader_part(struct reader_part *part, int64_t room, bool first_whole)
+{
+    for (;;) {
+        int32_t epoch = part->partition == NULL ? -1 : partition_leader_epoch(part->partition);
+        bool is_readable = check_and_read(part, room, first_whole);
+
+        if (part->partition == NULL || partition_leader_epoch(part->partition) == epoch)
+            return is_readable;
+        drop_part_records(part);
+    }
+}
+
+/* Toward bytes_min counts what is there, up to the part's maximum, whether or not all of it fits.  A reader
+ * that has not come to the last segment never waits. */
+static int64_t count_readable(const struct reader_part *part)
+{
+    int64_t readable = part->read.fetch.readable_bytes;
+
+    if (part->held)
+        return 0;
+    if (readable == INT64_MAX)
+        return part->reader->bytes_min;
+    if (readable > part->bytes_max)
+        readable = part->bytes_max;
+    return readable > part->read.fetch.slice.length_bytes ? readable : part->read.fetch.slice.length_bytes;
+}
+
+/* Once beside data, so that partitions which always have some do not keep others cold for ever.  Others may
+ * push out again what we need, so it is tried some times; then memory or descriptors are short, and we wait.
+ */
+static bool may_warm(const struct partition_reader *reader, const struct reading *reading)
+{
+    return reading->cold && reader->warmings < (reading->bytes > 0 ? 1 : WARMINGS_MAX);
+}
+
+static bool is_enough(const struct partition_reader *reader, const struct reading *reading)
+{
+    return reader->timed_out || reading->failed || reading->readable_bytes >= reader->bytes_min ||
+           (reading->cold && reading->bytes > 0) || (reader->first == NULL && reader->watch == NULL);
+}
+
+/* Records are kept only when they are ENOUGH. */
+static enum outcome read_parts(struct partition_reader *reader)
+{
+    struct reading reading = {0};
+    enum outcome outcome;
+
+    for (struct reader_part *part = reader->first; part != NULL; part = part->next) {
+        reading.failed |= !read_reader_part(part, reader->bytes_max - reading.bytes, reading.bytes == 0);
+        reading.bytes += part->read.fetch.slice.length_bytes;
+        reading.readable_bytes += count_readable(part);
+        reading.cold |= part->cold;
+    }
+    outcome = may_warm(reader, &reading) ? COLD : is_enough(reader, &reading) ? ENOUGH : TOO_LITTLE;
+    if (outcome != ENOUGH)
+        drop_read_records(reader);
+    return outcome;
+}
+
+/* ---- the end ---- */
+
+/* The last one who refers to the reader calls its owner back: the loop, a wake under way or a worker. */
+static void finish_reader(struct partition_reader *reader)
+{
+    if (!reader->warming && !atomic_load(&reader->is_woken))
+        reader->done(reader);
+}
+
+static void end_reader(struct partition_reader *reader)
+{
+    reader->ended = true;
+    if (reader->parked) {
+        if (reader->watch != NULL)
+            watch_wait_end(reader->watch, &reader->watching);
+        for (struct reader_part *part = reader->first; part != NULL; part = part->next)
+            if (part->partition != NULL) /* one that a watch has lost may be among them */
+                partition_wait_end(part->partition, &part->waiter);
+        loop_timer_stop(reader->loop, &reader->timer);
+    }
+    if (!list_is_empty(&reader->woken_link)) {
+        list_remove(&reader->woken_link);
+        atomic_store(&reader->is_woken, false);
+    }
+    finish_reader(reader);
+}
+
+void partition_reader_cancel(struct partition_reader *reader)
+{
+    reader->cancelled = true;
+    if (!reader->ended)
+        end_reader(reader);
+}
+
+void partition_reader_release(struct partition_reader *reader)
+{
+    drop_read_records(reader);
+    for (struct reader_part *part = reader->first; part != NULL; part = part->next)
+        partition_unref(part->partition);
+    reader->first = reader->last = NULL;
+    watch_unref(reader->watch);
+    reader->watch = NULL;
+}
+
+/* ---- waking ---- */
+
+/* Any thread. */
+static void wake_reader(struct partition_reader *reader)
+{
+    if (atomic_exchange(&reader->is_woken, true))
+        return;
+    if (loop_is_current(reader->loop))
+        list_push_back(reader->woken, &reader->woken_link);
+    else
+        loop_post(reader->loop, &reader->wake);
+}
+
+static void wake_came(struct mail *mail)
+{
+    struct partition_reader *reader = CONTAINER_OF(mail, struct partition_reader, wake);
+
+    if (!reader->ended) {
+        list_push_back(reader->woken, &reader->woken_link);
+        return;
+    }
+    atomic_store(&reader->is_woken, false);
+    finish_reader(reader);
+}
+
+static void partition_changed(struct partition_waiter *waiter)
+{
+    wake_reader(CONTAINER_OF(waiter, struct reader_part, waiter)->reader);
+}
+
+static void watched_changed(struct watch_waiter *waiter)
+{
+    wake_reader(CONTAINER_OF(waiter, struct partition_reader, watching));
+}
+
+static void time_is_over(struct loop_timer *timer)
+{
+    struct partition_reader *reader = CONTAINER_OF(timer, struct partition_reader, timer);
+
+    reader->timed_out = true;
+    wake_reader(reader);
+}
+
+/* A watch hears of a partition from its first answer on only. */
+static void park(struct partition_reader *reader)
+{
+    reader->parked = true;
+    loop_timer_start(reader->loop, &reader->timer, reader->wait_ms);
+    if (reader->watch != NULL)
+        watch_wait(reader->watch, &reader->watching);
+    for (struct reader_part *part = reader->first; part != NULL; part = part->next) {
+        part->waiter.view = reader->view;
+        partition_wait(part->partition, &part->waiter);
+    }
+}
+
+/* ---- warming ---- */
+
+/* Thread: a worker.  As much as the reader may hold: of a thousand cold partitions the others come later. */
+static void warm(struct worker_job *job)
+{
+    struct partition_reader *reader = CONTAINER_OF(job, struct partition_reader, job);
+    int64_t room = reader->bytes_max;
+
+    for (struct reader_part *part = reader->first; part != NULL; part = part->next) {
+        if (!part->cold)
+            continue;
+        partition_warm(part->partition, part->offset, reader->view);
+        room -= part->bytes_max;
+        if (room <= 0)
+            break;
+    }
+    loop_post(reader->loop, &reader->warmed);
+}
+
+static void warmed(struct mail *mail)
+{
+    struct partition_reader *reader = CONTAINER_OF(mail, struct partition_reader, warmed);
+
+    reader->warming = false;
+    if (reader->ended)
+        finish_reader(reader);
+    else
+        wake_reader(reader);
+}
+
+static void start_part_warming(struct partition_reader *reader)
+{
+    reader->warmings++;
+    reader->warming = true;
+    reader->job = (struct worker_job){.run = warm};
+    workers_submit(reader->workers, &reader->job);
+}
+
+/* ---- the reader ---- */
+
+static enum outcome look_at_parts(struct partition_reader *reader)
+{
+    if (reader->watch != NULL)
+        reader->add_changed(reader);
+    return read_parts(reader);
+}
+
+static void look_for_records(struct partition_reader *reader)
+{
+    enum outcome outcome = look_at_parts(reader);
+
+    if (outcome == TOO_LITTLE && !reader->parked) {
+        park(reader);
+        outcome = look_at_parts(reader); /* an append may have come in between */
+    }
+    if (outcome == ENOUGH)
+        end_reader(reader);
+    else if (outcome == COLD)
+        start_part_warming(reader);
+}
+
+void partition_readers_turn_end(struct list *woken)
+{
+    while (!list_is_empty(woken)) {
+        struct partition_reader *reader = CONTAINER_OF(woken->next, struct partition_reader, woken_link);
+
+        list_remove(&reader->woken_link);
+        /* Released: the next to post `wake` is another thread.  The fence pairs with that in
+         * partition_notify: we see the append, or it wakes us again. */
+        atomic_store_explicit(&reader->is_woken, false, memory_order_release);
+        atomic_thread_fence(memory_order_seq_cst);
+        if (!reader->warming) /* else it looks when that is done */
+            look_for_records(reader);
+    }
+}
+
+void partition_reader_add(struct partition_reader *reader, struct reader_part *part)
+{
+    part->reader = reader;
+    part->waiter.wake = partition_changed;
+    list_init(&part->waiter.link);
+    part->read.fetch.slice.fd = -1;
+    if (reader->last == NULL)
+        reader->first = part;
+    else
+        reader->last->next = part;
+    reader->last = part;
+}
+
+void partition_reader_start(struct partition_reader *reader)
+{
+    reader->wake.deliver = wake_came;
+    reader->warmed.deliver = warmed;
+    reader->watching.wake = watched_changed;
+    list_init(&reader->woken_link);
+    loop_timer_init(&reader->timer, time_is_over);
+    reader->timed_out = reader->wait_ms <= 0;
+    look_for_records(reader);
+}

@@ -1,0 +1,148 @@
+#include "broker/reconfig/initial_users.h"
+
+#include "broker/metadata/credentials.h"
+#include "common/auth/jaas.h"
+#include "common/auth/scram.h"
+#include "common/os/logger.h"
+#include "msg/user_scram_credential_record.h"
+#include "protocol/error_codes.h"
+
+#define KEY         "penstock.scram.initial.users"
+#define ARENA_BYTES (64u << 20)
+
+static enum pst_status parse_users(const struct broker_options *options, struct arena *arena,
+                                   struct jaas_module *ret)
+{
+    const char *text =
+        arena == NULL ? NULL : arena_printf(arena, "users required %s;", options->scram_initial_users);
+    struct buf reason;
+    enum pst_status status;
+
+    buf_init(&reason, 0);
+    status = text == NULL ? PST_NOMEM : jaas_parse(str_of(text), arena, ret, &reason);
+    buf_free(&reason);
+    for (size_t i = 0; status == PST_OK && i < ret->option_count; i++) {
+        const struct jaas_option *user = &ret->options[i];
+
+        if (user->name.length == 0 || user->name.length > SCRAM_USER_BYTES_MAX || user->value.length == 0)
+            status = PST_INVALID;
+    }
+    return status;
+}
+
+enum pst_status initial_users_check(const struct broker_options *options, struct buf *reason)
+{
+    struct arena *arena = arena_new(ARENA_BYTES);
+    struct jaas_module users;
+    enum pst_status status = parse_users(options, arena, &users);
+
+    arena_free(arena);
+    return status == PST_OK ? PST_OK
+                            : options_refuse(options, KEY, reason,
+                                             "expected NAME=\"PASSWORD\" for each user, separated by blanks");
+}
+
+static bool has_password(const struct metadata_image *image, const struct jaas_option *user,
+                         struct arena *arena)
+{
+    bool found = false;
+
+    for (enum scram_mechanism mechanism = SCRAM_SHA_256; mechanism <= SCRAM_SHA_512; mechanism++) {
+        const struct user_scram_credential_record *stored =
+            metadata_credential_find(image, user->name, (int8_t)mechanism, arena);
+        uint8_t salted[SCRAM_KEY_BYTES_MAX];
+        struct scram_keys keys;
+
+        if (stored == NULL)
+            continue;
+        if (!scram_salt_password(mechanism, user->value, stored->salt, stored->iterations, salted) ||
+            !scram_make_keys(mechanism, salted, &keys) ||
+            !str_equal(stored->stored_key, str_of_bytes(keys.stored, scram_key_bytes(mechanism))))
+            return false;
+        found = true;
+    }
+    return found;
+}
+
+static void ignore_completion(struct metadata_intent *intent)
+{
+    (void)intent; /* a standalone broker's metadata completes an intent before the call returns */
+}
+
+static enum pst_status add_users(struct metadata *metadata, const struct jaas_module *users,
+                                 struct arena *arena)
+{
+    unsigned count = (unsigned)users->option_count * 2;
+    struct metadata_altered_credential *credentials = arena_array(arena, count, sizeof *credentials);
+    struct metadata_intent intent = {.done = ignore_completion};
+
+    for (unsigned i = 0; i < count; i++) {
+        enum scram_mechanism mechanism = i % 2 == 0 ? SCRAM_SHA_256 : SCRAM_SHA_512;
+        uint8_t *salt = arena_alloc(arena, SCRAM_SALT_BYTES);
+        uint8_t *salted = arena_alloc(arena, SCRAM_KEY_BYTES_MAX);
+
+        if (credentials == NULL || salt == NULL || salted == NULL)
+            return PST_NOMEM;
+        scram_make_salt(salt);
+        credentials[i] = (struct metadata_altered_credential){
+            .user = users->options[i / 2].name,
+            .mechanism = (int8_t)mechanism,
+            .iterations = SCRAM_ITERATIONS_MIN,
+            .salt = str_of_bytes(salt, SCRAM_SALT_BYTES),
+            .salted_password = str_of_bytes(salted, scram_key_bytes(mechanism))};
+        if (!scram_salt_password(mechanism, users->options[i / 2].value, credentials[i].salt,
+                                 SCRAM_ITERATIONS_MIN, salted))
+            return PST_NOMEM;
+    }
+    metadata_alter_credentials(metadata, credentials, count, &intent);
+    for (unsigned i = 0; i < count; i++) {
+        if (intent.error != KAFKA_NONE || credentials[i].error != KAFKA_NONE)
+            return PST_IO;
+    }
+    LOG_INFO("users.initial", "created=%zu", users->option_count);
+    return PST_OK;
+}
+
+static enum pst_status add_or_compare(struct metadata *metadata, const struct jaas_module *users,
+                                      struct arena *arena)
+{
+    const struct metadata_image *image = metadata_acquire(metadata);
+    struct metadata_credential *existing;
+    size_t count = 0;
+    bool listed = metadata_credentials(image, arena, &existing, &count);
+
+    for (size_t i = 0; listed && count > 0 && i < users->option_count; i++) {
+        if (!has_password(image, &users->options[i], arena))
+            LOG_WARN("users.initial",
+                     "user=\"%.*s\" reason=\"the configured password is not this user's SCRAM password: " KEY
+                     " applies only while the broker has no SCRAM user\" help=\"penstock users changes it\"",
+                     STR_FORMAT(users->options[i].name));
+    }
+    metadata_release(image);
+    if (!listed)
+        return PST_NOMEM;
+    return count == 0 ? add_users(metadata, users, arena) : PST_OK;
+}
+
+enum pst_status initial_users_create(const struct broker_options *options, struct metadata *metadata,
+                                     struct buf *messages)
+{
+    struct jaas_module users;
+    struct arena *arena;
+    enum pst_status status;
+
+    if (options->scram_initial_users[0] == '\0')
+        return PST_OK;
+    if (!metadata_is_alone(metadata)) {
+        LOG_WARN("users.initial", "reason=\"" KEY " has no effect: the controllers keep the SCRAM users\"");
+        return PST_OK;
+    }
+    arena = arena_new(ARENA_BYTES);
+    status = parse_users(options, arena, &users);
+    if (status == PST_OK && users.option_count > 0)
+        status = add_or_compare(metadata, &users, arena);
+    if (status != PST_OK)
+        buf_printf(messages, "error: " KEY ": the users cannot be stored: %s\n", pst_status_text(status));
+    arena_free(arena);
+    return status;
+}

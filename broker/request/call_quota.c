@@ -1,0 +1,60 @@
+/* How much the caller may use up, and how it is slowed: the answer says for how long and leaves at once, then
+ * the connection is not read. */
+#include "broker/request/session.h"
+#include "protocol/api.h"
+#include "protocol/message_error.h"
+
+/* What brokers ask each other is not, nor is what comes before a login: it would count for a user whom all
+ * strangers share. */
+static bool is_counted(const struct call *call)
+{
+    return call->row->operation != ACL_CLUSTER_ACTION && session_is_open(call->session);
+}
+
+void call_find_quotas(struct call *call)
+{
+    struct session *session = call->session;
+
+    if (!quotas_limit_clients(call->env->quotas) || !is_counted(call))
+        return;
+    call->throttle.client =
+        quotas_client(call->env->quotas, &session->quota_client, call->principal, call->client_id);
+    if (call->throttle.client != NULL)
+        conn_measure(session->conn, quota_client_is_limited(call->throttle.client, QUOTA_REQUEST));
+}
+
+void session_on_sent(struct conn *conn, int64_t taken_us)
+{
+    const struct session *session = conn_data(conn);
+
+    if (session != NULL && session->quota_client != NULL)
+        quota_client_add(session->quota_client, QUOTA_REQUEST, taken_us);
+}
+
+void call_work_counted(struct call *call, api_handler handler)
+{
+    bool counts = work_begin(call->throttle.client);
+
+    handler(call);
+    if (counts)
+        work_end();
+}
+
+const void *call_throttle(struct call *call, const void *response)
+{
+    const struct message_schema *schema;
+    int32_t left_ms;
+    void *copy;
+
+    throttle_use_work(&call->throttle);
+    left_ms = throttle_left_ms(&call->throttle);
+    if (left_ms == 0)
+        return response;
+    schema = api_find(call->row->key)->response;
+    copy = arena_alloc(call->arena, message_struct_size(schema));
+    if (copy == NULL) /* slowed even if it cannot be told */
+        return response;
+    memcpy(copy, response, message_struct_size(schema));
+    message_set_throttle_time(schema, call->version, copy, left_ms);
+    return copy;
+}

@@ -1,0 +1,74 @@
+#include "broker/request/sliced.h"
+
+#define FIRST_SIZE 16u
+#define LONG_US    200000 /* of one slice, for which others wait; much of a shorter one would be its commit */
+
+static void serve_next(struct call *call);
+
+/* The answer says that all partitions are there; others are served while they are made. */
+static void end_when_made(struct call *call)
+{
+    struct sliced *sliced = call->state;
+
+    if (call->env->making->ended < sliced->awaited)
+        call_on_control(call, end_when_made);
+    else
+        sliced->end(call, sliced);
+}
+
+static void slice_done(struct metadata_intent *intent)
+{
+    struct sliced *sliced = CONTAINER_OF(intent, struct sliced, intent);
+    struct call *call = sliced->call;
+    int64_t taken_us = clock_monotonic_us(call->env->clock) - sliced->begun_us;
+
+    if (!sliced->changed(call, sliced, sliced->from, sliced->to)) {
+        call_fail(call, "out of memory");
+        return;
+    }
+    if (call->env->making->begun != sliced->begun)
+        sliced->awaited = call->env->making->begun;
+    if (sliced->to == sliced->count) {
+        end_when_made(call);
+        return;
+    }
+    if (taken_us < LONG_US)
+        sliced->size *= 2;
+    else if (taken_us > 2 * LONG_US && sliced->size > 1)
+        sliced->size /= 2;
+    call_on_control(call, serve_next);
+}
+
+static void serve_next(struct call *call)
+{
+    struct sliced *sliced = call->state;
+    uint32_t left;
+
+    sliced->from = sliced->to;
+    left = sliced->count - sliced->from;
+    sliced->to += left < sliced->size ? left : sliced->size;
+    sliced->begun_us = clock_monotonic_us(call->env->clock);
+    sliced->begun = call->env->making->begun;
+    sliced->intent.done = slice_done;
+    if (!sliced->change(call, sliced, sliced->from, sliced->to))
+        slice_done(&sliced->intent);
+}
+
+static void check_done(struct metadata_intent *intent)
+{
+    serve_next(CONTAINER_OF(intent, struct sliced, intent)->call);
+}
+
+void sliced_begin(struct call *call, struct sliced *sliced)
+{
+    sliced->call = call;
+    sliced->from = 0;
+    sliced->to = 0;
+    sliced->size = FIRST_SIZE;
+    call->state = sliced;
+    sliced->intent.done = check_done;
+    if (sliced->check != NULL)
+        sliced->check(call, sliced);
+    else
+        serve_next(call);
+}

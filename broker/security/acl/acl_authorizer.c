@@ -1,0 +1,237 @@
+#include "broker/security/acl/acl_authorizer.h"
+
+#include "broker/metadata/acls.h"
+#include "broker/security/acl/acl_audit.h"
+#include "broker/security/acl/acl_cache.h"
+#include "common/os/clock.h"
+#include "common/os/logger.h"
+
+#include <sched.h>
+#include <stdlib.h>
+
+#define SCRATCH_BYTES (1u << 20)
+
+/* ---- reading the current rules ---- */
+
+/* A reader counts itself in, and looks again whether the edition is still the current one: only then will the
+ * control thread see the count before it touches the rules. */
+static struct acl_edition *enter_edition(struct acl_authorizer *authorizer)
+{
+    for (;;) {
+        unsigned current = atomic_load(&authorizer->current);
+        struct acl_edition *edition = &authorizer->editions[current];
+
+        atomic_fetch_add(&edition->readers, 1);
+        if (atomic_load(&authorizer->current) == current)
+            return edition;
+        atomic_fetch_sub(&edition->readers, 1);
+    }
+}
+
+static void leave_edition(struct acl_edition *edition)
+{
+    atomic_fetch_sub(&edition->readers, 1);
+}
+
+static struct acl_authorizer *authorizer_of(const struct authorizer *base)
+{
+    return CONTAINER_OF((uintptr_t)base, struct acl_authorizer, base); /* counters and memory change */
+}
+
+/* ---- deciding ---- */
+
+static uint32_t operations_on(const struct authorizer *base, const struct principal *principal,
+                              enum acl_resource resource, struct str name)
+{
+    struct acl_authorizer *authorizer = authorizer_of(base);
+    struct acl_question question = {atomic_load(&authorizer->generation), principal, (uint16_t)resource,
+                                    name};
+    struct hash128 hash = acl_cache_hash(authorizer->cache, &question);
+    struct acl_edition *edition;
+    uint16_t operations;
+
+    if (str_is_null(name)) /* an optional name that a request has left out */
+        return 0;
+    if (!acl_cache_get(authorizer->cache, &hash, &operations)) {
+        edition = enter_edition(authorizer);
+        operations = edition->rules == NULL
+                         ? 0
+                         : (uint16_t)acl_rules_allowed(edition->rules, principal, resource, name);
+        leave_edition(edition);
+        acl_cache_put(authorizer->cache, &hash, operations);
+    }
+    return operations;
+}
+
+static bool allows(const struct authorizer *base, const struct principal *principal,
+                   enum acl_operation operation, enum acl_resource resource, struct str name)
+{
+    return (operations_on(base, principal, resource, name) & ACL_BIT(operation)) != 0;
+}
+
+static bool allows_any(const struct authorizer *base, const struct principal *principal,
+                       enum acl_operation operation, enum acl_resource resource)
+{
+    struct acl_authorizer *authorizer = authorizer_of(base);
+    struct acl_question question = {atomic_load(&authorizer->generation), principal,
+                                    (uint16_t)((unsigned)operation << 8 | resource), str_null()};
+    struct hash128 hash = acl_cache_hash(authorizer->cache, &question);
+    struct acl_edition *edition;
+    uint16_t allowed;
+
+    if (!acl_cache_get(authorizer->cache, &hash, &allowed)) {
+        edition = enter_edition(authorizer);
+        allowed =
+            edition->rules != NULL && acl_rules_allow_any(edition->rules, principal, operation, resource);
+        leave_edition(edition);
+        acl_cache_put(authorizer->cache, &hash, allowed);
+    }
+    return allowed != 0;
+}
+
+static void audit(const struct authorizer *base, int16_t api_key, const struct principal *principal,
+                  enum acl_operation operation, enum acl_resource resource, struct str name)
+{
+    struct acl_action action = {api_key, principal, operation, resource, name};
+    struct acl_edition *edition;
+    struct acl_verdict verdict;
+    unsigned repeated;
+
+    if (!acl_audit_is_due(&action, atomic_load(&authorizer_of(base)->generation),
+                          clock_monotonic_us(&real_clock) / 1000000, &repeated))
+        return;
+    edition = enter_edition(authorizer_of(base));
+    if (edition->rules != NULL)
+        acl_rules_explain(edition->rules, principal, operation, resource, name, &verdict);
+    acl_audit_refusal(&action, edition->rules == NULL ? NULL : &verdict, repeated);
+    leave_edition(edition);
+}
+
+/* ---- following the metadata.  Thread: control ---- */
+
+/* Takes over the rules, NULL as well.  Waits for threads that still read those before the current ones: a few
+ * microseconds at most. */
+static void publish_rules(struct acl_authorizer *authorizer, struct acl_rules *rules)
+{
+    unsigned next = 1 - atomic_load(&authorizer->current);
+    struct acl_edition *edition = &authorizer->editions[next];
+
+    while (atomic_load(&edition->readers) > 0)
+        sched_yield();
+    acl_rules_free(edition->rules);
+    edition->rules = rules;
+    atomic_store(&authorizer->current, next);
+    atomic_fetch_add(&authorizer->generation, 1);
+}
+
+static struct acl_rules *rules_without_entries(const struct acl_authorizer *authorizer)
+{
+    return acl_rules_new(str_of(authorizer->options->super_users),
+                         authorizer->options->allow_everyone_if_no_acl_found);
+}
+
+static bool add_rule(void *arg, const struct acl *acl)
+{
+    return acl_rules_add(arg, acl) == PST_OK;
+}
+
+/* NULL: out of memory. */
+static struct acl_rules *rules_of_image(const struct acl_authorizer *authorizer,
+                                        const struct metadata_image *image)
+{
+    struct acl_rules *rules = rules_without_entries(authorizer);
+
+    if (rules != NULL && metadata_acl_each(image, add_rule, rules))
+        return rules;
+    acl_rules_free(rules);
+    return NULL;
+}
+
+static bool changes_entries(const struct metadata_delta *delta)
+{
+    for (unsigned i = 0; i < delta->record_count; i++) {
+        if (metadata_is_acl(&delta->records[i]))
+            return true;
+    }
+    return false;
+}
+
+/* Takes out, or puts in, what the records said before, or say after. */
+static enum pst_status apply_records(struct acl_authorizer *authorizer, struct acl_rules *rules,
+                                     const struct metadata_delta *delta, bool add)
+{
+    enum pst_status status = PST_OK;
+    struct acl acl;
+
+    for (unsigned i = 0; i < delta->record_count && status == PST_OK; i++) {
+        const struct metadata_record_change *change = &delta->records[i];
+
+        if (!metadata_is_acl(change))
+            continue;
+        status = metadata_acl_read(add ? change->after : change->before, authorizer->scratch, &acl);
+        if (status == PST_NOT_FOUND)
+            status = PST_OK;
+        else if (status == PST_OK)
+            status = add ? acl_rules_add(rules, &acl) : acl_rules_remove(rules, &acl);
+    }
+    return status;
+}
+
+void acl_authorizer_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta)
+{
+    struct acl_authorizer *authorizer = arg;
+    const struct acl_rules *old = authorizer->editions[atomic_load(&authorizer->current)].rules;
+    struct acl_rules *rules;
+
+    if (delta != NULL && !changes_entries(delta))
+        return;
+    rules = delta == NULL || old == NULL ? rules_of_image(authorizer, image) : acl_rules_copy(old);
+    if (delta != NULL && old != NULL && rules != NULL &&
+        (apply_records(authorizer, rules, delta, false) != PST_OK ||
+         apply_records(authorizer, rules, delta, true) != PST_OK)) {
+        acl_rules_free(rules);
+        rules = NULL;
+    }
+    if (rules == NULL)
+        LOG_ERROR("acl.memory",
+                  "reason=\"no memory for the access control entries: nobody may do anything until they are "
+                  "changed or the daemon is restarted\" count=%zu",
+                  metadata_acl_count(image));
+    publish_rules(authorizer, rules);
+}
+
+/* ---- life ---- */
+
+enum pst_status acl_authorizer_new(const struct broker_options *options, struct acl_authorizer **ret)
+{
+    struct acl_authorizer *authorizer;
+
+    *ret = NULL;
+    if (options->authorizer_class_name[0] == '\0')
+        return PST_OK;
+    authorizer = calloc(1, sizeof *authorizer);
+    if (authorizer == NULL)
+        return PST_NOMEM;
+    authorizer->base = (struct authorizer){allows, operations_on, allows_any, audit};
+    authorizer->options = options;
+    authorizer->cache = acl_cache_new();
+    authorizer->scratch = arena_new(SCRATCH_BYTES);
+    authorizer->editions[0].rules = rules_without_entries(authorizer);
+    if (authorizer->cache == NULL || authorizer->scratch == NULL || authorizer->editions[0].rules == NULL) {
+        acl_authorizer_free(authorizer);
+        return PST_NOMEM;
+    }
+    *ret = authorizer;
+    return PST_OK;
+}
+
+void acl_authorizer_free(struct acl_authorizer *authorizer)
+{
+    if (authorizer == NULL)
+        return;
+    acl_rules_free(authorizer->editions[0].rules);
+    acl_rules_free(authorizer->editions[1].rules);
+    acl_cache_free(authorizer->cache);
+    arena_free(authorizer->scratch);
+    free(authorizer);
+}

@@ -1,0 +1,23 @@
+/* Ranges of IP addresses in CIDR notation, which an ACL may have as its host (Kafka 4.4).  Pure. */
+#ifndef PENSTOCK_BROKER_SECURITY_ACL_SUBNET_H
+#define PENSTOCK_BROKER_SECURITY_ACL_SUBNET_H
+
+#include "common/str.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct subnet {
+    uint8_t address[16];
+    uint8_t address_bytes; /* 4 or 16 */
+    uint8_t prefix_bits;
+};
+
+/* "10.0.0.0/8" or "2001:db8::/32", in every spelling that Kafka's controller accepts.  False: it is none. */
+bool subnet_parse(struct str text, struct subnet *ret);
+/* The subnet that holds only this address.  False: the text is no IP address. */
+bool subnet_of_address(struct str text, struct subnet *ret);
+/* An IPv4 subnet holds no IPv6 address, and the other way round. */
+bool subnet_contains(const struct subnet *subnet, const struct subnet *address);
+
+#endif

@@ -1,0 +1,32 @@
+/* Sets of public keys (JWKS, RFC 7517), and whether one of them has signed a token.
+ *
+ * A set never changes and is counted.  Threads: any. */
+#ifndef PENSTOCK_BROKER_SECURITY_SASL_JWKS_H
+#define PENSTOCK_BROKER_SECURITY_SASL_JWKS_H
+
+#include "broker/security/sasl/jwt.h"
+#include "common/buf.h"
+
+#define JWKS_BYTES_MAX (1u << 20)
+#define JWKS_KEYS_MAX  1000u
+
+struct jwks;
+
+/* Keys that could never check a token (other kinds, other uses, too short) are passed over.  The text is
+ * copied.  PST_INVALID: `reason` says what is wrong; PST_NOMEM. */
+MUST_CHECK enum pst_status jwks_parse(struct str text, struct jwks **ret, struct buf *reason);
+size_t jwks_count(const struct jwks *keys);          /* may be 0 */
+size_t jwks_count_unusable(const struct jwks *keys); /* signing keys that were passed over */
+struct jwks *jwks_ref(struct jwks *keys);
+void jwks_unref(struct jwks *keys); /* NULL is fine */
+
+enum jwks_verdict {
+    JWKS_SIGNED,
+    JWKS_UNKNOWN_KEY, /* the token names a key that is not in the set: it may be a new one */
+    JWKS_BAD_HEADER,  /* an algorithm or a "crit" extension that is not supported */
+    JWKS_BAD_SIGNATURE,
+};
+/* By RS, PS and ES with 256, 384 and 512 bits, and by EdDSA.  `header` is the token's, parsed. */
+enum jwks_verdict jwks_verify(const struct jwks *keys, const struct jwt *token, const json_t *header);
+
+#endif

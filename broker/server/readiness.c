@@ -1,0 +1,69 @@
+#include "broker/server/readiness.h"
+
+#include "broker/metadata/metadata.h"
+#include "broker/partition/partition.h"
+#include "broker/partition/registry.h"
+#include "broker/request/api_env.h"
+
+struct sync_search {
+    const struct api_env *api;
+    bool is_behind;
+};
+
+static bool replica_is_offline(const struct api_env *api, const struct metadata_topic *topic, int32_t index)
+{
+    struct partition *partition;
+    bool offline;
+
+    if (registry_find_by_id(api->registry, &topic->id, index, &partition) != PST_OK)
+        return false;
+    offline = partition_status(partition) == PST_OFFLINE;
+    partition_unref(partition);
+    return offline;
+}
+
+/* Only replicas that can catch up count.  A partition without a leader may need a broker that is started only
+ * once this one is ready, an offline replica needs a repair, and a reassignment may be throttled for days. */
+static bool search_lagging_replica(void *arg, const struct metadata_topic *topic)
+{
+    struct sync_search *search = arg;
+    int32_t id = search->api->node_id;
+
+    for (int32_t i = 0; i < topic->partition_count && !search->is_behind; i++) {
+        const struct metadata_partition *partition = topic->partitions[i];
+
+        search->is_behind = partition->leader != METADATA_NO_LEADER &&
+                            metadata_ids_have(partition->replicas, partition->replica_count, id) &&
+                            !metadata_ids_have(partition->isr, partition->isr_count, id) &&
+                            !metadata_ids_have(partition->adding, partition->adding_count, id) &&
+                            !replica_is_offline(search->api, topic, i);
+    }
+    return !search->is_behind;
+}
+
+static enum health_membership find_membership(const struct api_env *api, const struct metadata_image *image,
+                                              struct health *health)
+{
+    const struct metadata_broker *self = metadata_broker_find(image, api->node_id);
+    struct sync_search search = {.api = api};
+
+    if (self == NULL || self->epoch != metadata_broker_epoch(api->metadata))
+        return MEMBERSHIP_UNREGISTERED;
+    if (self->fenced)
+        return MEMBERSHIP_FENCED;
+    if (!health->was_in_sync) /* a replica that falls behind later is no reason to send clients away */
+        metadata_topic_each(image, search_lagging_replica, &search);
+    health->was_in_sync = !search.is_behind;
+    return search.is_behind ? MEMBERSHIP_CATCHING_UP : MEMBERSHIP_FULL;
+}
+
+void readiness_update(const struct api_env *api, struct health *health)
+{
+    const struct metadata_image *image;
+
+    if (metadata_is_alone(api->metadata))
+        return;
+    image = metadata_acquire(api->metadata);
+    health->membership = (int)find_membership(api, image, health);
+    metadata_release(image);
+}

@@ -1,0 +1,13 @@
+/* Whether a serving broker is a full member of its cluster, for /health/ready. */
+#ifndef PENSTOCK_BROKER_SERVER_READINESS_H
+#define PENSTOCK_BROKER_SERVER_READINESS_H
+
+#include "broker/server/health.h"
+
+struct api_env;
+
+/* Sets health->membership from the newest metadata.  Call it before the broker serves and then every second,
+ * from one thread.  Does nothing for a single node. */
+void readiness_update(const struct api_env *api, struct health *health);
+
+#endif

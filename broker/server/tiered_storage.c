@@ -1,0 +1,104 @@
+#include "broker/server/tiered_storage.h"
+
+#include "broker/log/files/checkpoint.h"
+#include "broker/log/files/listing.h"
+#include "broker/options/option_value.h"
+#include "common/os/logger.h"
+
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <unistd.h>
+
+/* Kafka creates it in one log directory when remote.log.storage.system.enable is set. */
+#define REMOTE_INDEX_CACHE "remote-log-index-cache"
+
+static bool find_index_cache(const char *const *dirs, unsigned count, char ret[PATH_MAX])
+{
+    for (unsigned i = 0; i < count; i++)
+        if (snprintf(ret, PATH_MAX, "%s/" REMOTE_INDEX_CACHE, dirs[i]) < PATH_MAX && access(ret, F_OK) == 0)
+            return true;
+    return false;
+}
+
+/* The base offset of a partition's first segment; -1: it has none. */
+static int64_t first_local_offset(const char *dir, const struct offset_checkpoint_entry *entry)
+{
+    char path[PATH_MAX];
+    struct listing listing;
+    int64_t offset;
+
+    if (snprintf(path, sizeof path, "%s/%.*s-%d", dir, STR_FORMAT(entry->topic), entry->partition) >=
+            PATH_MAX ||
+        listing_read(path, &listing) != PST_OK)
+        return -1;
+    offset = listing.count > 0 ? listing.segments[0].base_offset : -1;
+    free(listing.segments);
+    return offset;
+}
+
+/* Kafka checkpoints the log start offset of every tiered partition. */
+static bool has_remote_records(const char *dir, const char *cache, struct buf *messages)
+{
+    struct offset_checkpoint *starts;
+    const char *reason;
+    bool found = false;
+
+    if (offset_checkpoint_load(dir, CHECKPOINT_LOG_START_FILE, &starts, &reason) != PST_OK)
+        return false;
+    for (unsigned i = 0; i < offset_checkpoint_count(starts) && !found; i++) {
+        struct offset_checkpoint_entry entry = offset_checkpoint_entry(starts, i);
+        int64_t local = first_local_offset(dir, &entry);
+
+        found = entry.offset < local;
+        if (found)
+            buf_printf(
+                messages,
+                "error: log.dirs: %s/%.*s-%d: offsets %" PRId64 " to %" PRId64
+                " are in Apache Kafka's tiered storage, which Penstock cannot read. Nothing was changed. "
+                "Keep this directory on Kafka, or turn tiering off there first (remote.storage.enable=false "
+                "with remote.log.delete.on.disable=true deletes those records). If no topic is tiered, "
+                "remove %s\n",
+                dir, STR_FORMAT(entry.topic), entry.partition, entry.offset, local - 1, cache);
+    }
+    offset_checkpoint_free(starts);
+    return found;
+}
+
+enum pst_status tiered_storage_check_dirs(const char *const *dirs, unsigned count, struct buf *messages)
+{
+    char cache[PATH_MAX];
+
+    if (!find_index_cache(dirs, count, cache))
+        return PST_OK;
+    for (unsigned i = 0; i < count; i++)
+        if (has_remote_records(dirs[i], cache, messages))
+            return PST_UNSUPPORTED;
+    return PST_OK;
+}
+
+bool tiered_storage_is_enabled(const struct metadata_image *image, struct str topic)
+{
+    struct str value = metadata_config_get(metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic),
+                                           STR_LITERAL("remote.storage.enable"));
+
+    if (str_is_null(value))
+        return false;
+    value = option_trim(value);
+    return value.length == strlen("true") && strncasecmp(value.at, "true", value.length) == 0;
+}
+
+bool tiered_storage_refuses(const struct metadata_image *image, struct str topic)
+{
+    if (!tiered_storage_is_enabled(image, topic))
+        return false;
+    LOG_ERROR("topic.tiered",
+              "topic=%.*s reason=\"remote.storage.enable is set, and Penstock has no tiered storage\" "
+              "effect=\"this broker opens no replica of the topic from now on\" help=\"reassign them to "
+              "Apache Kafka "
+              "brokers, or turn tiering off and restart this broker\"",
+              STR_FORMAT(topic));
+    return true;
+}

@@ -1,0 +1,219 @@
+/* Balanced and sticky: everybody keeps what it had; what is free goes to the members with the least; then the
+ * members with the most give to those with the least until no partition could move to somebody who would
+ * still have less.  What nobody has goes to a member in the rack of a replica where there is the choice, and
+ * members exchange what the other can read nearer.
+ *
+ * Cost: (partitions moved + topics) × (members + partitions of a topic). */
+#include "client/assignor/strategy.h"
+
+#include <stdlib.h>
+
+struct division {
+    const struct strategy_group *group;
+    struct strategy_table *table;
+    uint32_t *load; /* partitions of each member */
+    bool uses_racks;
+};
+
+/* NOBODY: the topic has no such partition. */
+static uint32_t table_place(const struct strategy_table *table, const struct strategy_partition *partition)
+{
+    uint32_t first = table->first[partition->topic], count = table->first[partition->topic + 1] - first;
+
+    return partition->partition >= 0 && (uint32_t)partition->partition < count
+               ? first + (uint32_t)partition->partition
+               : NOBODY;
+}
+
+/* A partition several claim belongs to the one of the latest generation; two of the same generation cannot
+ * both have had it, so neither keeps it. */
+static bool keep_owned(struct division *division)
+{
+    const struct strategy_group *group = division->group;
+    struct strategy_table *table = division->table;
+    uint32_t total = table->first[group->topic_count];
+    int32_t *generation = arena_array(group->arena, total, sizeof *generation);
+
+    if (generation == NULL)
+        return false;
+    for (uint32_t p = 0; p < total; p++)
+        generation[p] = INT32_MIN;
+    for (uint32_t m = 0; m < group->member_count; m++) {
+        const struct strategy_member *member = &group->members[m];
+
+        for (size_t i = 0; i < member->owned_count; i++) {
+            uint32_t p = table_place(table, &member->owned[i]);
+
+            if (p == NOBODY || member->generation < generation[p])
+                continue;
+            table->owner[p] = member->generation > generation[p] || table->owner[p] == m ? m : NOBODY;
+            generation[p] = member->generation;
+        }
+    }
+    return true;
+}
+
+/* Nobody keeps what it has not subscribed to any more. */
+static void drop_unsubscribed_owners(struct division *division)
+{
+    const struct strategy_group *group = division->group;
+    struct strategy_table *table = division->table;
+
+    for (size_t t = 0; t < group->topic_count; t++)
+        for (uint32_t p = table->first[t]; p < table->first[t + 1]; p++) {
+            uint32_t *owner = &table->owner[p];
+            size_t low = 0, high = table->subscriber_count[t];
+
+            while (*owner != NOBODY && low < high) {
+                size_t middle = (low + high) / 2;
+
+                if (table->subscribers[t][middle] < *owner)
+                    low = middle + 1;
+                else
+                    high = middle;
+            }
+            if (*owner != NOBODY &&
+                (low == table->subscriber_count[t] || table->subscribers[t][low] != *owner))
+                *owner = NOBODY;
+            if (*owner != NOBODY)
+                division->load[*owner]++;
+        }
+}
+
+/* Of several the first in the partition's rack, or just the first. */
+static uint32_t least_loaded(const struct division *division, size_t topic, uint32_t partition)
+{
+    const struct strategy_group *group = division->group;
+    const uint32_t *subscribers = division->table->subscribers[topic];
+    uint32_t least = subscribers[0], number = partition - division->table->first[topic];
+
+    for (uint32_t i = 1; i < division->table->subscriber_count[topic]; i++) {
+        uint32_t other = subscribers[i];
+
+        if (division->load[other] < division->load[least] ||
+            (division->uses_racks && division->load[other] == division->load[least] &&
+             !strategy_rack_matches(&group->members[least], &group->topics[topic], number) &&
+             strategy_rack_matches(&group->members[other], &group->topics[topic], number)))
+            least = other;
+    }
+    return least;
+}
+
+/* The topics with the fewest subscribers first: they have the least choice. */
+struct choice {
+    size_t topic;
+    uint32_t subscriber_count;
+};
+
+static int compare_choices(const void *a, const void *b)
+{
+    const struct choice *left = a, *right = b;
+
+    if (left->subscriber_count != right->subscriber_count)
+        return left->subscriber_count < right->subscriber_count ? -1 : 1;
+    return (left->topic > right->topic) - (left->topic < right->topic);
+}
+
+static bool give_free(struct division *division)
+{
+    const struct strategy_group *group = division->group;
+    struct strategy_table *table = division->table;
+    struct choice *order = arena_array(group->arena, group->topic_count, sizeof *order);
+
+    if (order == NULL)
+        return false;
+    for (size_t t = 0; t < group->topic_count; t++)
+        order[t] = (struct choice){t, table->subscriber_count[t]};
+    qsort(order, group->topic_count, sizeof *order, compare_choices);
+    for (size_t i = 0; i < group->topic_count; i++) {
+        size_t t = order[i].topic;
+
+        if (order[i].subscriber_count == 0)
+            continue;
+        for (uint32_t p = table->first[t]; p < table->first[t + 1]; p++) {
+            if (table->owner[p] != NOBODY)
+                continue;
+            table->owner[p] = least_loaded(division, t, p);
+            division->load[table->owner[p]]++;
+        }
+    }
+    return true;
+}
+
+/* The partition of the topic whose owner has the most; NOBODY: the topic has none. */
+static uint32_t most_loaded(const struct division *division, size_t topic)
+{
+    const struct strategy_table *table = division->table;
+    uint32_t most = NOBODY;
+
+    for (uint32_t p = table->first[topic]; p < table->first[topic + 1]; p++)
+        if (most == NOBODY || division->load[table->owner[p]] >= division->load[table->owner[most]])
+            most = p;
+    return most;
+}
+
+/* Each move makes the loads more alike, so this ends. */
+static void balance(struct division *division)
+{
+    struct strategy_table *table = division->table;
+    bool moved = true;
+
+    while (moved) {
+        moved = false;
+        for (size_t t = 0; t < division->group->topic_count; t++) {
+            while (table->subscriber_count[t] > 1) {
+                uint32_t from = most_loaded(division, t), to;
+
+                if (from == NOBODY)
+                    break;
+                to = least_loaded(division, t, from);
+                if (division->load[table->owner[from]] <= division->load[to] + 1)
+                    break;
+                division->load[table->owner[from]]--;
+                division->load[to]++;
+                table->owner[from] = to;
+                moved = true;
+            }
+        }
+    }
+}
+
+bool strategy_divide_sticky(const struct strategy_group *group, struct strategy_table *table)
+{
+    struct division division = {group, table,
+                                arena_array(group->arena, group->member_count, sizeof *division.load)};
+
+    if (division.load == NULL || !keep_owned(&division))
+        return false;
+    division.uses_racks = strategy_racks_matter(group, table, 0, group->topic_count);
+    drop_unsubscribed_owners(&division);
+    if (!give_free(&division))
+        return false;
+    balance(&division);
+    if (division.uses_racks)
+        strategy_align_racks(group, table, division.load);
+    return true;
+}
+
+bool strategy_hold_back(const struct strategy_group *group, struct strategy_table *table)
+{
+    bool *kept = arena_array(group->arena, table->first[group->topic_count], sizeof *kept);
+
+    if (kept == NULL)
+        return false;
+    for (int round = 0; round < 2; round++) { /* what stays where it is first, then what does not */
+        for (uint32_t m = 0; m < group->member_count; m++) {
+            for (size_t i = 0; i < group->members[m].owned_count; i++) {
+                uint32_t p = table_place(table, &group->members[m].owned[i]);
+
+                if (p == NOBODY)
+                    continue;
+                if (round == 0)
+                    kept[p] |= table->owner[p] == m;
+                else if (!kept[p])
+                    table->owner[p] = NOBODY;
+            }
+        }
+    }
+    return true;
+}

@@ -1,0 +1,199 @@
+#include "client/cli/core/cli.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
+
+#include "common/str.h"
+#include "protocol/error_codes.h"
+
+#include <stdarg.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+void cli_complain(const struct cli *cli, const char *format, ...)
+{
+    va_list arguments;
+
+    fprintf(stderr, "penstock %s: ", cli->command);
+    va_start(arguments, format);
+    cli_vprintf(stderr, format, arguments);
+    va_end(arguments);
+    fputc('\n', stderr);
+}
+
+void cli_remark(const struct cli *cli, const char *text)
+{
+    if (!cli->quiet && !cli->json && isatty(STDERR_FILENO) == 1)
+        cli_complain(cli, "%s", text);
+}
+
+bool cli_confirm(const struct cli *cli, const char *question)
+{
+    char reply[16];
+
+    if (isatty(STDIN_FILENO) != 1 || isatty(STDERR_FILENO) != 1)
+        return true;
+    cli_printf(stderr, "penstock %s: %s [y/N] ", cli->command, question);
+    if (fgets(reply, sizeof reply, stdin) != NULL && (reply[0] == 'y' || reply[0] == 'Y'))
+        return true;
+    cli_complain(cli, "nothing was changed");
+    return false;
+}
+
+/* "": nothing that would always be right. */
+static const char *advice_for(pst_err_t code)
+{
+    switch (code) {
+    case KAFKA_UNKNOWN_TOPIC_OR_PARTITION:
+    case PST_ERR_UNKNOWN_PARTITION:
+        return "penstock topics describe shows what there is.\n";
+    case KAFKA_TOPIC_ALREADY_EXISTS:
+        return "With --if-not-exists that is no failure.\n";
+    case KAFKA_GROUP_ID_NOT_FOUND:
+        return "penstock groups list shows what there is.\n";
+    case KAFKA_NON_EMPTY_GROUP:
+    case KAFKA_UNKNOWN_MEMBER_ID:
+    case KAFKA_GROUP_SUBSCRIBED_TO_TOPIC:
+        return "Its members have to stop first; penstock groups members GROUP shows them.\n";
+    case PST_ERR_MESSAGE_TOO_LARGE:
+        return "-X max.request.size=BYTES -X buffer.memory=BYTES let more through.\n";
+    case KAFKA_MESSAGE_TOO_LARGE:
+    case KAFKA_RECORD_LIST_TOO_LARGE:
+        return "The topic's max.message.bytes says how much it takes: penstock configs set -t TOPIC "
+               "max.message.bytes=BYTES\n";
+    default:
+        return "";
+    }
+}
+
+void cli_complain_code(const struct cli *cli, pst_err_t code, const char *text, const char *format, ...)
+{
+    va_list arguments;
+
+    fprintf(stderr, "penstock %s: ", cli->command);
+    va_start(arguments, format);
+    cli_vprintf(stderr, format, arguments);
+    va_end(arguments);
+    cli_printf(stderr, ": %s (%s)\n", text != NULL ? text : pst_err_text(code), pst_err_name(code));
+    fputs(advice_for(code), stderr);
+}
+
+void cli_complain_error(const struct cli *cli, const char *what, const struct pst_error *error)
+{
+    cli_complain_code(cli, error->code, error->text, "%s", what);
+}
+
+int cli_usage(const struct cli *cli, const char *format, ...)
+{
+    va_list arguments;
+
+    fprintf(stderr, "penstock %s: ", cli->command);
+    va_start(arguments, format);
+    cli_vprintf(stderr, format, arguments);
+    va_end(arguments);
+    fprintf(stderr, "\nSee penstock %s --help.\n", cli->command);
+    return CLI_USAGE;
+}
+
+bool cli_number(const struct cli *cli, const char *name, const char *text, int64_t min, int64_t max,
+                int64_t *ret)
+{
+    int64_t number;
+
+    if (str_parse_i64(str_of(text), &number) && number >= min && number <= max) {
+        *ret = number;
+        return true;
+    }
+    cli_complain(cli, "%s %s: expected a whole number from %lld to %lld", name, text, (long long)min,
+                 (long long)max);
+    return false;
+}
+
+bool cli_partition_count(const struct cli *cli, const char *topic, int32_t *ret_count)
+{
+    const struct pst_topics *topics;
+    struct pst_error error;
+    pst_err_t code;
+
+    if (pst_describe_topics(cli->client, &topic, 1, CLI_TIMEOUT_MS, &topics, &error) != 0) {
+        cli_complain_error(cli, topic, &error);
+        return false;
+    }
+    code = topics->count == 0 ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : topics->topics[0].code;
+    if (code == 0)
+        *ret_count = (int32_t)topics->topics[0].partition_count;
+    else
+        cli_complain_code(cli, code, NULL, "%s", topic);
+    pst_result_free(topics);
+    return code == 0;
+}
+
+void cli_tell_done(const struct cli *cli, const char *done, const char *kind, const char *name)
+{
+    if (cli->quiet)
+        return;
+    if (cli->json) {
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, kind, str_of(name));
+        json_put_text(json, "outcome", str_of(done));
+        json_line_end(stdout);
+    } else {
+        cli_printf(stdout, "%s %s\n", done, name);
+    }
+}
+
+void cli_end(struct cli *cli)
+{
+    cli_disconnect(cli);
+    pst_config_free(cli->config);
+    cli_forget_settings(cli);
+    cli->config = NULL;
+}
+
+int64_t cli_now_us(void)
+{
+    struct timespec now;
+
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
+}
+
+#define PROGRESS_STEP_US 200000
+#define PROGRESS_WIDTH   30
+
+void cli_progress_start(struct cli_progress *progress, const struct cli *cli)
+{
+    progress->shown = !cli->quiet && isatty(STDERR_FILENO) == 1;
+    progress->started_us = cli_now_us();
+    progress->next_us = progress->started_us + PROGRESS_STEP_US;
+}
+
+void cli_progress_show(struct cli_progress *progress, uint64_t records, uint64_t bytes, uint64_t part,
+                       uint64_t whole)
+{
+    int64_t now_us = progress->shown ? cli_now_us() : 0;
+    double seconds;
+    unsigned filled;
+
+    if (!progress->shown || now_us < progress->next_us)
+        return;
+    progress->next_us = now_us + PROGRESS_STEP_US;
+    seconds = (double)(now_us - progress->started_us) / 1e6;
+    part = part < whole ? part : whole;
+    filled = whole == 0 ? 0 : (unsigned)((double)part / (double)whole * PROGRESS_WIDTH);
+    fprintf(stderr, "\r\033[K");
+    if (whole > 0)
+        fprintf(stderr, "[%.*s%.*s] %3u %%  ", (int)filled, "##############################",
+                (int)(PROGRESS_WIDTH - filled), "..............................",
+                (unsigned)((double)part / (double)whole * 100));
+    fprintf(stderr, "%llu records  %.0f/s  %.1f MB/s", (unsigned long long)records, (double)records / seconds,
+            (double)bytes / 1e6 / seconds);
+    fflush(stderr);
+}
+
+void cli_progress_end(struct cli_progress *progress)
+{
+    if (progress->shown)
+        fprintf(stderr, "\r\033[K");
+}

@@ -1,0 +1,322 @@
+/* The words of a command line: options, verbs, and what belongs to which. */
+#include "client/cli/core/cli.h"
+
+#include "common/str.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define DEFAULT_BROKER "127.0.0.1:9092"
+
+/* from: the option or variable that named it. */
+static bool set_broker(const struct cli *cli, const char *from, const char *address)
+{
+    struct pst_error error;
+
+    if (pst_config_set(cli->config, "bootstrap.servers", address, &error) == 0)
+        return true;
+    cli_complain(cli, "%s: %s", from, error.text);
+    return false;
+}
+
+static bool take_broker(void *arg, const char *address)
+{
+    struct cli *cli = arg;
+
+    cli->broker_named = true;
+    return set_broker(cli, "-b", address);
+}
+
+static bool take_settings_file(void *cli, const char *path)
+{
+    return cli_load_settings(cli, path);
+}
+
+static bool take_setting(void *cli, const char *pair)
+{
+    return cli_set_pair(cli, pair);
+}
+
+static bool take_topic_word(void *arg, const char *topic)
+{
+    struct cli *cli = arg;
+
+    cli->argv[cli->argc++] = (char *)(uintptr_t)topic; /* argv has room, because -t came from it */
+    return true;
+}
+
+static const struct cli_flag common_flags[] = {
+    {'b', "bootstrap-server", "HOST:PORT", CLI_CALL(take_broker), NULL,
+     "the broker (default: from -F, else $PENSTOCK_BROKER, else " DEFAULT_BROKER ")"},
+    {'F', "config", "FILE", CLI_CALL(take_settings_file), NULL,
+     "a properties file with client settings, in Java's or kcat's format"},
+    {'F', "command-config", "FILE", CLI_CALL(take_settings_file), NULL, NULL},
+    {'X', "set", "KEY=VALUE", CLI_CALL(take_setting), NULL,
+     "a client setting, by its Kafka name (linger.ms, acks, ...)"},
+    {'J', "json", NULL, CLI_SWITCH(struct cli, json), NULL,
+     "print one JSON object per line; produce reads such lines"},
+    {'q', "quiet", NULL, CLI_SWITCH(struct cli, quiet), NULL, "print no hints and no progress"},
+    {'t', "topic", "TOPIC", CLI_CALL(take_topic_word), NULL,
+     "the same as a TOPIC argument, for commands that take topics"},
+    {'h', "help", NULL, CLI_SWITCH(struct cli, help), NULL, "show the command's help, with examples"},
+};
+#define COMMON_FLAG_COUNT (sizeof common_flags / sizeof common_flags[0])
+
+void cli_print_common_flags(FILE *out)
+{
+    cli_flags_print(common_flags, COMMON_FLAG_COUNT, out);
+}
+
+static bool accepts_common(const struct cli_syntax *syntax, char letter)
+{
+    return syntax->without == NULL || strchr(syntax->without, letter) == NULL;
+}
+
+static void print_command_help(const struct cli_syntax *syntax)
+{
+    printf("%s\n", syntax->usage);
+    cli_flags_print(syntax->flags, syntax->flag_count, stdout);
+    fputs("  ", stdout);
+    for (const char *letter = "bFXJq"; *letter != '\0'; letter++)
+        if (accepts_common(syntax, *letter))
+            printf("-%c, ", *letter);
+    printf("-h   see penstock --help\n\nExamples:\n%s", syntax->examples);
+}
+
+/* By its letter, or by its long name when the letter is 0. */
+static const struct cli_flag *find_flag(const struct cli_flag *options, size_t count, char letter,
+                                        struct str name)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (letter != '\0' ? options[i].letter == letter
+                           : options[i].name != NULL && str_equal(str_of(options[i].name), name))
+            return &options[i];
+    }
+    return NULL;
+}
+
+/* CLI_OK, CLI_USAGE or CLI_HELP. */
+static int take_common(struct cli *cli, const struct cli_flag *flag, const char *value)
+{
+    if (!accepts_common(cli->syntax, flag->letter))
+        return cli_usage(cli, "-%c has no meaning here", flag->letter);
+    if (!cli_flag_apply(cli, flag, value, cli))
+        return CLI_USAGE;
+    return cli->help ? CLI_HELP : CLI_OK;
+}
+
+/* The words of the command line, and what explains them. */
+struct reading {
+    struct cli *cli;
+    void *arg;
+    int argc;
+    char **argv;
+    int at;            /* the word in hand */
+    const char *round; /* letters of the common options that count in it */
+};
+
+/* What stands on the line counts more than what is in a file, wherever -F stands; and -q is known before
+ * files are read.  The last round also has the words and the command's own options. */
+static const char *const rounds[] = {"q", "F", "bXJth"};
+#define LAST_ROUND (rounds[2])
+
+/* One option: `rest` is what follows it in its word, NULL or "": nothing.  Outcome as take_common; *ret_used:
+ * the rest was its value. */
+static int read_option(struct reading *reading, char letter, struct str name, const char *rest,
+                       bool *ret_used)
+{
+    const struct cli_syntax *syntax = reading->cli->syntax;
+    const struct cli_flag *option = find_flag(syntax->flags, syntax->flag_count, letter, name);
+    bool is_common = option == NULL;
+    const char *value = rest;
+
+    if (is_common)
+        option = find_flag(common_flags, COMMON_FLAG_COUNT, letter, name);
+    if (option == NULL || (letter == '\0' && option->value == NULL && rest != NULL))
+        return cli_usage(reading->cli, "unknown option '%s'", reading->argv[reading->at]);
+    *ret_used = option->value != NULL;
+    if (*ret_used && (value == NULL || (letter != '\0' && value[0] == '\0'))) {
+        if (reading->at + 1 == reading->argc)
+            return cli_usage(reading->cli, "option '%s' needs a value", reading->argv[reading->at]);
+        value = reading->argv[++reading->at];
+    }
+    if (is_common ? strchr(reading->round, option->letter) == NULL : reading->round != LAST_ROUND)
+        return CLI_OK;
+    if (is_common)
+        return take_common(reading->cli, option, value);
+    reading->cli->given |= UINT64_C(1) << (option - syntax->flags);
+    return cli_flag_apply(reading->cli, option, *ret_used ? value : NULL, reading->arg) ? CLI_OK : CLI_USAGE;
+}
+
+/* "--name", "--name=value", "-n", "-nVALUE", "-abc". */
+static int read_argument(struct reading *reading, const char *word)
+{
+    int result = CLI_OK;
+    bool used = false;
+
+    if (word[1] == '-') {
+        size_t length = strcspn(word + 2, "=");
+
+        return read_option(reading, '\0', str_of_bytes(word + 2, length),
+                           word[2 + length] == '=' ? word + 3 + length : NULL, &used);
+    }
+    for (const char *at = word + 1; *at != '\0' && !used && result == CLI_OK; at++)
+        result = read_option(reading, *at, str_of(""), at + 1, &used);
+    return result;
+}
+
+static int read_words(struct reading *reading, const char *round)
+{
+    struct cli *cli = reading->cli;
+    bool literal = false;
+    int result = CLI_OK;
+
+    reading->round = round;
+    for (reading->at = 1; reading->at < reading->argc && result == CLI_OK; reading->at++) {
+        char *word = reading->argv[reading->at];
+
+        if (strcmp(word, "--") == 0 && !literal)
+            literal = true;
+        else if (!literal && word[0] == '-' && word[1] != '\0')
+            result = read_argument(reading, word);
+        else if (round == LAST_ROUND)
+            cli->argv[cli->argc++] = word;
+    }
+    return result;
+}
+
+int cli_read(struct cli *cli, const struct cli_syntax *syntax, int argc, char **argv, void *arg)
+{
+    const char *broker = getenv("PENSTOCK_BROKER");
+    struct reading reading = {.cli = cli, .arg = arg, .argc = argc, .argv = argv};
+    int result = CLI_OK;
+
+    *cli = (struct cli){.command = syntax->command,
+                        .syntax = syntax,
+                        .config = cli->config != NULL ? cli->config : pst_config_new(),
+                        .argv = argv};
+    if (cli->config == NULL)
+        return CLI_FAILED;
+    if (accepts_common(syntax, 'b') &&
+        !set_broker(cli, "PENSTOCK_BROKER", broker != NULL ? broker : DEFAULT_BROKER))
+        return CLI_USAGE;
+    for (size_t i = 0; i < sizeof rounds / sizeof rounds[0] && result == CLI_OK; i++)
+        result = read_words(&reading, rounds[i]);
+    if (result == CLI_HELP)
+        print_command_help(syntax);
+    return result;
+}
+
+/* ---- verbs ---- */
+
+/* Verbs of other tools. */
+static const char *const synonyms[][2] = {
+    {"ls", "list"},          {"show", "describe"},
+    {"info", "describe"},    {"get", "describe"},
+    {"new", "create"},       {"add", "create"},
+    {"rm", "delete"},        {"remove", "delete"},
+    {"unset", "delete"},     {"alter", "set"},
+    {"alter", "partitions"}, {"reset", "reset-offsets"},
+    {"create", "add"},       {"new", "add"},
+    {"passwd", "add"},       {"show", "list"},
+    {"describe", "list"},    {"grant", "allow"},
+    {"revoke", "delete"},    {"test", "check"},
+    {"status", "ping"},      {"versions", "api-versions"},
+};
+
+/* Letters one of the two words has and the other has not: a slip of the keyboard makes two at most. */
+static unsigned strange_letters(const char *a, const char *b)
+{
+    int counts[256] = {0};
+    unsigned strange = 0;
+
+    while (*a != '\0')
+        counts[(unsigned char)*a++]++;
+    while (*b != '\0')
+        counts[(unsigned char)*b++]--;
+    for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++)
+        strange += (unsigned)abs(counts[i]);
+    return strange;
+}
+
+const char *cli_guess(const char *word, const char *const *names, size_t count)
+{
+    const char *found = NULL;
+    unsigned least = 3;
+
+    for (size_t i = 0; i < count; i++) {
+        unsigned strange = strange_letters(word, names[i]);
+
+        for (size_t k = 0; k < sizeof synonyms / sizeof synonyms[0]; k++)
+            if (strcmp(word, synonyms[k][0]) == 0 && strcmp(names[i], synonyms[k][1]) == 0)
+                strange = 0;
+        if (strlen(word) > 2 && strncmp(word, names[i], strlen(word)) == 0)
+            strange = 1;
+        if (strange < least) {
+            least = strange;
+            found = names[i];
+        }
+    }
+    return found;
+}
+
+static int unknown_verb(const struct cli *cli)
+{
+    const char *names[CLI_VERBS_MAX];
+    const char *guess;
+    char list[256] = "";
+    size_t count = 0;
+
+    for (const struct cli_verb *verb = cli->syntax->verbs; verb->name != NULL; verb++) {
+        size_t length = strlen(list);
+
+        snprintf(list + length, sizeof list - length, "%s%s",
+                 count == 0             ? ""
+                 : verb[1].name == NULL ? " or "
+                                        : ", ",
+                 verb->name);
+        names[count++] = verb->name;
+    }
+    if (cli->argc == 0)
+        return cli_usage(cli, "expected %s", list);
+    guess = cli_guess(cli->argv[0], names, count);
+    if (guess != NULL)
+        return cli_usage(cli, "unknown verb '%s', did you mean %s?", cli->argv[0], guess);
+    return cli_usage(cli, "unknown verb '%s', expected %s", cli->argv[0], list);
+}
+
+/* "TOPIC COUNT" are exactly two words, "TOPIC..." one or more, "[GROUP]..." any number. */
+static bool word_count_fits(const char *words, int count)
+{
+    int least = 0;
+
+    for (const char *at = words; *at != '\0'; at += strspn(at, " ")) {
+        least += *at != '[';
+        at += strcspn(at, " ");
+    }
+    return count >= least && (count == least || strstr(words, "...") != NULL);
+}
+
+static bool has_verb(const char *verbs, const char *name)
+{
+    return verbs == NULL || str_list_has(str_of(verbs), str_of(name));
+}
+
+int cli_run_verb(struct cli *cli, void *arg)
+{
+    const struct cli_syntax *syntax = cli->syntax;
+    const struct cli_verb *verb = syntax->verbs;
+
+    while (verb->name != NULL && (cli->argc == 0 || strcmp(cli->argv[0], verb->name) != 0))
+        verb++;
+    if (verb->name == NULL)
+        return unknown_verb(cli);
+    for (size_t i = 0; i < syntax->flag_count; i++)
+        if ((cli->given >> i & 1) != 0 && !has_verb(syntax->flags[i].verbs, verb->name))
+            return cli_usage(cli, "--%s has no meaning for %s, only for %s", syntax->flags[i].name,
+                             verb->name, syntax->flags[i].verbs);
+    if (!word_count_fits(verb->words, cli->argc - 1))
+        return cli_usage(cli, "expected: %s%s%s", verb->name, verb->words[0] == '\0' ? " alone" : " ",
+                         verb->words);
+    return verb->run(arg);
+}

@@ -1,0 +1,102 @@
+#include "client/cli/core/client_files.h"
+
+#include "client/cli/core/json_line.h"
+
+#include <string.h>
+
+#define SETTINGS_BYTES_MAX 65536u
+
+void client_files_put_property(struct buf *to, const char *key, const char *value)
+{
+    buf_printf(to, "%s=", key);
+    for (; *value != '\0'; value++)
+        buf_printf(to, *value == '\\' ? "\\\\" : "%c", *value);
+    buf_put_u8(to, '\n');
+}
+
+static const char *protocol_of(const struct client_files *files)
+{
+    if (files->mechanism == NULL)
+        return "SSL";
+    return files->tls ? "SASL_SSL" : "SASL_PLAINTEXT";
+}
+
+static void format_for_java(const struct client_files *files, struct buf *to)
+{
+    buf_printf(to, "bootstrap.servers=%s\nsecurity.protocol=%s\n", files->bootstrap, protocol_of(files));
+    if (files->key_path != NULL) {
+        buf_append_text(to, "ssl.keystore.type=PEM\n");
+        client_files_put_property(to, "ssl.keystore.location", files->key_path);
+    }
+    if (files->ca_path != NULL) {
+        buf_append_text(to, "ssl.truststore.type=PEM\n");
+        client_files_put_property(to, "ssl.truststore.location", files->ca_path);
+    }
+    if (files->mechanism != NULL)
+        buf_printf(to,
+                   "sasl.mechanism=%s\n"
+                   "sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required "
+                   "username=\"%s\" password=\"%s\";\n",
+                   files->mechanism, files->name, files->password);
+}
+
+static void format_for_librdkafka(const struct client_files *files, struct buf *to)
+{
+    buf_printf(to, "bootstrap.servers=%s\nsecurity.protocol=%s\n", files->bootstrap, protocol_of(files));
+    if (files->tls) /* librdkafka before 2.0 does not check the host name by default */
+        buf_append_text(to, "ssl.endpoint.identification.algorithm=https\n");
+    if (files->key_path != NULL)
+        buf_printf(to, "ssl.certificate.location=%s\nssl.key.location=%s\n", files->key_path,
+                   files->key_path);
+    if (files->ca_path != NULL)
+        buf_printf(to, "ssl.ca.location=%s\n", files->ca_path);
+    if (files->mechanism != NULL)
+        buf_printf(to, "sasl.mechanism=%s\nsasl.username=%s\nsasl.password=%s\n", files->mechanism,
+                   files->name, files->password);
+}
+
+static void format_for_kafka_python(const struct client_files *files, struct buf *to)
+{
+    struct str list = str_of(files->bootstrap), server;
+
+    json_open(to, NULL, '{');
+    json_open(to, "bootstrap_servers", '[');
+    while (str_next_item(&list, &server))
+        json_put_text(to, NULL, server);
+    json_close(to, ']');
+    json_put_text(to, "security_protocol", str_of(protocol_of(files)));
+    if (files->key_path != NULL)
+        json_put_text(to, "ssl_certfile", str_of(files->key_path));
+    if (files->ca_path != NULL)
+        json_put_text(to, "ssl_cafile", str_of(files->ca_path));
+    if (files->mechanism != NULL) {
+        json_put_text(to, "sasl_mechanism", str_of(files->mechanism));
+        json_put_text(to, "sasl_plain_username", str_of(files->name));
+        json_put_text(to, "sasl_plain_password", str_of(files->password));
+    }
+    buf_append_text(to, "}\n");
+}
+
+bool client_files_write(const struct out_dir *dir, const struct client_files *files)
+{
+    static const struct {
+        const char *suffix;
+        void (*format)(const struct client_files *files, struct buf *to);
+    } formats[] = {{".properties", format_for_java},
+                   {".kcat", format_for_librdkafka},
+                   {".json", format_for_kafka_python}};
+    bool done = true;
+
+    for (size_t i = 0; i < sizeof formats / sizeof formats[0] && done; i++) {
+        struct buf text;
+
+        buf_init(&text, SETTINGS_BYTES_MAX);
+        formats[i].format(files, &text);
+        done = out_dir_write(dir, files->name, formats[i].suffix, files->password != NULL ? 0600 : 0644, NULL,
+                             &text);
+        if (text.at != NULL)
+            explicit_bzero(text.at, text.length);
+        buf_free(&text);
+    }
+    return done;
+}

@@ -1,0 +1,27 @@
+/* One user's connection settings, in the formats that clients read:
+ *
+ *     NAME.properties   Java's clients and tools, and penstock -F
+ *     NAME.kcat         kcat -F, and everything else built on librdkafka
+ *     NAME.json         the keyword arguments of kafka-python */
+#ifndef PENSTOCK_CLIENT_CLI_CORE_CLIENT_FILES_H
+#define PENSTOCK_CLIENT_CLI_CORE_CLIENT_FILES_H
+
+#include "client/cli/core/out_dir.h"
+
+struct client_files {
+    const char *name;      /* passes out_dir_check_name */
+    const char *bootstrap; /* HOST:PORT,... */
+    bool tls;
+    const char *ca_path;   /* PEM; NULL: the system's CAs */
+    const char *key_path;  /* PEM with the key and its certificate; NULL: none */
+    const char *mechanism; /* SCRAM-SHA-512 or SCRAM-SHA-256; NULL: no login */
+    const char *password;  /* from password_generate, so it needs no quoting */
+};
+
+/* Only the owner can read files that hold a password.  False: the error was printed. */
+bool client_files_write(const struct out_dir *dir, const struct client_files *files);
+
+/* Appends KEY=VALUE as Java reads it. */
+void client_files_put_property(struct buf *to, const char *key, const char *value);
+
+#endif

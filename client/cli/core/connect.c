@@ -1,0 +1,179 @@
+/* Connects to the brokers, and reports trouble while a command waits for them. */
+#include "client/cli/core/cli.h"
+
+#include "common/str.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+/* Calls of the library retry silently until their time is over.  The watcher reports why. */
+struct cli_watcher {
+    const struct cli *cli;
+    pthread_t thread;
+    pthread_mutex_t lock;
+    pthread_cond_t change;
+    bool ended; /* with the lock */
+};
+
+#define WATCH_NS   200000000
+#define TROUBLE_US 1000000 /* a broker that restarts is back before that */
+
+/* By one side or the other, and not to be helped by waiting. */
+static bool is_refusal(pst_err_t code)
+{
+    return code == PST_ERR_TLS || code == PST_ERR_AUTHENTICATION;
+}
+
+/* With the lock, which is free while this waits.  False: ended. */
+static bool wait_a_little(struct cli_watcher *watcher)
+{
+    struct timespec until;
+
+    clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_nsec += WATCH_NS;
+    until.tv_sec += until.tv_nsec / 1000000000;
+    until.tv_nsec %= 1000000000;
+    pthread_cond_timedwait(&watcher->change, &watcher->lock, &until);
+    return !watcher->ended;
+}
+
+/* Thread: its own.  Reports once that brokers cannot be reached, and once that they can be again. */
+static void *watch(void *arg)
+{
+    struct cli_watcher *watcher = arg;
+    int64_t since_us = 0; /* 0: no trouble */
+    bool told = false;
+
+    pthread_mutex_lock(&watcher->lock);
+    while (wait_a_little(watcher)) {
+        struct pst_error trouble;
+        pst_err_t code = pst_client_trouble(watcher->cli->client, &trouble);
+
+        if (is_refusal(code))
+            continue; /* the call that waits returns, and says so */
+        if (code == PST_ERR_NONE) {
+            if (told)
+                cli_complain(watcher->cli, "the broker is back");
+            told = false;
+            since_us = 0;
+        } else if (since_us == 0) {
+            since_us = cli_now_us();
+        } else if (!told && cli_now_us() - since_us >= TROUBLE_US) {
+            cli_complain(watcher->cli, "%s; trying on", trouble.text);
+            told = true;
+        }
+    }
+    pthread_mutex_unlock(&watcher->lock);
+    return NULL;
+}
+
+/* Commands work without a watcher, too. */
+static void start_watcher(struct cli *cli)
+{
+    struct cli_watcher *watcher = calloc(1, sizeof *watcher);
+
+    if (watcher == NULL)
+        return;
+    watcher->cli = cli;
+    pthread_mutex_init(&watcher->lock, NULL);
+    pthread_cond_init(&watcher->change, NULL);
+    if (pthread_create(&watcher->thread, NULL, watch, watcher) == 0)
+        cli->watcher = watcher;
+    else
+        free(watcher);
+}
+
+static void stop_watcher(struct cli *cli)
+{
+    struct cli_watcher *watcher = cli->watcher;
+
+    if (watcher == NULL)
+        return;
+    pthread_mutex_lock(&watcher->lock);
+    watcher->ended = true;
+    pthread_cond_signal(&watcher->change);
+    pthread_mutex_unlock(&watcher->lock);
+    pthread_join(watcher->thread, NULL);
+    pthread_cond_destroy(&watcher->change);
+    pthread_mutex_destroy(&watcher->lock);
+    free(watcher);
+    cli->watcher = NULL;
+}
+
+/* How long the first answer may take: what the command line allows for requests, or for waiting. */
+static int64_t connect_ms(const struct cli *cli)
+{
+    static const char *const keys[] = {"request.timeout.ms", "max.block.ms"};
+    int64_t least = INT64_MAX, ms;
+
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++)
+        if (cli_has_setting(cli, keys[i]) &&
+            str_parse_i64(str_of(pst_config_get(cli->config, keys[i])), &ms) && ms < least)
+            least = ms;
+    return least == INT64_MAX ? CLI_CONNECT_MS : least;
+}
+
+bool cli_connect(struct cli *cli)
+{
+    const struct pst_api_versions *versions;
+    struct pst_error error, trouble;
+
+    if (pst_client_new(cli->config, &cli->client, &error) != 0) {
+        cli_complain(cli, "%s", error.text);
+        return false;
+    }
+    if (!cli->quiet)
+        start_watcher(cli);
+    if (pst_api_versions(cli->client, -1, connect_ms(cli), &versions, &error) == 0) {
+        pst_result_free(versions);
+        return true;
+    }
+    stop_watcher(cli);
+    if (pst_client_trouble(cli->client, &trouble) != 0)
+        error = trouble;
+    cli_complain(cli, "%s", error.text);
+    if (is_refusal(error.code))
+        fputs("penstock doctor, with the same settings, says more.\n", stderr);
+    else
+        fprintf(stderr,
+                "No broker answers at %s.  Is it running?  -b HOST:PORT or PENSTOCK_BROKER names another; "
+                "penstock doctor looks into it.\n",
+                pst_config_get(cli->config, "bootstrap.servers"));
+    return false;
+}
+
+void cli_disconnect(struct cli *cli)
+{
+    stop_watcher(cli);
+    pst_client_free(cli->client);
+    cli->client = NULL;
+}
+
+bool cli_makes_topics(const struct cli *cli)
+{
+    const struct pst_cluster *cluster;
+    const struct pst_configs *configs;
+    struct pst_resource resource = {.type = PST_RESOURCE_BROKER};
+    char name[16];
+    bool makes = true;
+
+    if (strcmp(pst_config_get(cli->config, "allow.auto.create.topics"), "false") == 0)
+        return false;
+    if (pst_describe_cluster(cli->client, CLI_CONNECT_MS, &cluster, NULL) != 0)
+        return true;
+    snprintf(name, sizeof name, "%d", cluster->controller);
+    pst_result_free(cluster);
+    resource.name = name;
+    if (pst_describe_configs(cli->client, &resource, 1, false, false, CLI_CONNECT_MS, &configs, NULL) != 0)
+        return true;
+    for (size_t i = 0; configs->count > 0 && i < configs->resources[0].value_count; i++) {
+        const struct pst_config_value *value = &configs->resources[0].values[i];
+
+        if (strcmp(value->name, "auto.create.topics.enable") == 0 && value->value != NULL)
+            makes = strcmp(value->value, "false") != 0;
+    }
+    pst_result_free(configs);
+    return makes;
+}

@@ -1,0 +1,82 @@
+#include "client/cli/core/flags.h"
+
+#include "client/cli/core/cli.h"
+
+#include <string.h>
+
+#define HELP_COLUMNS 100
+#define LABEL_BYTES  64
+
+bool cli_flag_apply(const struct cli *cli, const struct cli_flag *flag, const char *value, void *arg)
+{
+    const struct cli_target *target = &flag->target;
+    void *field = (char *)arg + target->offset;
+    char name[LABEL_BYTES];
+
+    switch (target->type) {
+    case CLI_TO_SWITCH:
+        *(bool *)field = true;
+        return true;
+    case CLI_TO_TEXT:
+        *(const char **)field = value;
+        return true;
+    case CLI_TO_NUMBER:
+        snprintf(name, sizeof name, "--%s", flag->name);
+        return cli_number(cli, name, value, target->min, target->max, field);
+    case CLI_TO_SETTING:
+        return cli_set(cli, target->key, target->fixed != NULL ? target->fixed : value);
+    case CLI_TO_CALL:
+        return target->call(arg, value);
+    }
+    return false;
+}
+
+/* "  -p, --partitions N"; returns its length. */
+static int format_label(const struct cli_flag *flag, char label[LABEL_BYTES])
+{
+    const char letter[] = {'-', flag->letter, ',', '\0'};
+
+    return snprintf(label, LABEL_BYTES, "  %3s --%s%s%s", flag->letter != '\0' ? letter : "", flag->name,
+                    flag->value != NULL ? " " : "", flag->value != NULL ? flag->value : "");
+}
+
+/* A line never starts with a dash, because the completion scripts would take it for a flag. */
+static void print_wrapped(const char *text, int indent, int column, FILE *out)
+{
+    while (*text != '\0') {
+        int length = (int)strcspn(text, " ");
+
+        while (text[length] == ' ' && text[length + 1] == '-')
+            length += 1 + (int)strcspn(text + length + 1, " ");
+        if (column > indent && column + 1 + length > HELP_COLUMNS)
+            column = fprintf(out, "\n%*s", indent, "") - 1;
+        column += fprintf(out, " %.*s", length, text);
+        text += length;
+        text += strspn(text, " ");
+    }
+    fputc('\n', out);
+}
+
+void cli_flags_print(const struct cli_flag *flags, size_t count, FILE *out)
+{
+    char label[LABEL_BYTES];
+    int indent = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        int width = format_label(&flags[i], label) + 2;
+
+        if (flags[i].help != NULL && width > indent)
+            indent = width;
+    }
+    for (size_t i = 0; i < count; i++) {
+        int column;
+
+        if (flags[i].help == NULL)
+            continue;
+        format_label(&flags[i], label);
+        column = fprintf(out, "%-*s", indent, label);
+        if (flags[i].verbs != NULL)
+            column += fprintf(out, " %s:", flags[i].verbs);
+        print_wrapped(flags[i].help, indent, column, out);
+    }
+}

@@ -1,0 +1,59 @@
+/* A command's flags, one table row each.  The row parses the flag, stores its value and gives its help:
+ *
+ *     {'p', "partitions", "N", CLI_NUMBER(struct topics, partitions, 1, 100000), "create",
+ *      "number of partitions (default: the broker's)"},
+ *
+ * The struct is the one that the command passes to cli_read.  A field of the wrong type does not compile. */
+#ifndef PENSTOCK_CLIENT_CLI_CORE_FLAGS_H
+#define PENSTOCK_CLIENT_CLI_CORE_FLAGS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+/* Where a flag's value goes.  Written with one of the macros below. */
+struct cli_target {
+    enum { CLI_TO_SWITCH, CLI_TO_TEXT, CLI_TO_NUMBER, CLI_TO_SETTING, CLI_TO_CALL } type;
+    size_t offset;
+    int64_t min, max;
+    const char *key, *fixed;
+    bool (*call)(void *arg, const char *value);
+};
+
+/* clang-format off */
+#define CLI_FIELD(owner, field, c_type) _Generic(((owner *)0)->field, c_type: offsetof(owner, field))
+/* Sets a bool to true. */
+#define CLI_SWITCH(owner, field) {.type = CLI_TO_SWITCH, .offset = CLI_FIELD(owner, field, bool)}
+/* Stores a pointer into argv. */
+#define CLI_TEXT(owner, field) {.type = CLI_TO_TEXT, .offset = CLI_FIELD(owner, field, const char *)}
+/* Stores an integer from low to high. */
+#define CLI_NUMBER(owner, field, low, high) \
+    {.type = CLI_TO_NUMBER, .offset = CLI_FIELD(owner, field, int64_t), .min = (low), .max = (high)}
+/* Sets a client setting to `value`, or to the flag's value if that is NULL. */
+#define CLI_SETTING(name, value) {.type = CLI_TO_SETTING, .key = (name), .fixed = (value)}
+/* Calls a function with the command's struct and the value (NULL: the flag has none).  The function prints an
+ * error and returns false to reject the value. */
+#define CLI_CALL(function) {.type = CLI_TO_CALL, .call = (function)}
+/* clang-format on */
+
+struct cli_flag {
+    char letter;       /* 0: none */
+    const char *name;  /* without dashes */
+    const char *value; /* its name in the help, such as "N"; NULL: the flag takes no value */
+    struct cli_target target;
+    const char *verbs; /* "create,delete": only these verbs accept the flag; NULL: all do */
+    const char *help;  /* wrapped when printed; NULL: an alias that the help omits */
+};
+
+/* For a struct cli_syntax. */
+#define CLI_FLAGS(table) .flags = (table), .flag_count = sizeof(table) / sizeof((table)[0])
+
+struct cli;
+
+/* Stores a flag's value in `arg`.  False: the value is invalid, and the error was printed. */
+bool cli_flag_apply(const struct cli *cli, const struct cli_flag *flag, const char *value, void *arg);
+/* Prints the help for the flags, in two columns. */
+void cli_flags_print(const struct cli_flag *flags, size_t count, FILE *out);
+
+#endif

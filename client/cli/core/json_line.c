@@ -1,0 +1,78 @@
+#include "client/cli/core/json_line.h"
+
+#include "common/base64.h"
+#include "common/text/json.h"
+
+#include <stdlib.h>
+
+#define LINE_BYTES_MAX (SIZE_MAX / 4)
+
+static struct buf line;
+
+struct buf *json_line_begin(void)
+{
+    if (line.length_max == 0)
+        buf_init(&line, LINE_BYTES_MAX);
+    buf_reset(&line);
+    json_open(&line, NULL, '{');
+    return &line;
+}
+
+void json_line_end(FILE *out)
+{
+    buf_append(&line, "}\n", 2);
+    if (line.status != PST_OK) {
+        fputs("penstock: out of memory\n", stderr);
+        exit(EXIT_FAILURE);
+    }
+    fwrite(line.at, 1, line.length, out);
+}
+
+void json_put_fixed(struct buf *to, const char *name, double value, int decimals)
+{
+    json_put_name(to, str_of(name));
+    buf_printf(to, "%.*f", decimals, value);
+}
+
+void json_put_base64(struct buf *to, const char *name, struct str bytes)
+{
+    char group[4];
+
+    if (str_is_null(bytes)) {
+        json_put_null(to, name);
+        return;
+    }
+    json_open(to, name, '"'); /* base64 needs no escapes */
+    for (size_t i = 0; i < bytes.length; i += 3) {
+        base64_encode((const uint8_t *)bytes.at + i, bytes.length - i, group);
+        buf_append(to, group, sizeof group);
+    }
+    json_close(to, '"');
+}
+
+bool json_is_lossless(struct str bytes)
+{
+    char character[JSON_CHARACTER_BYTES_MAX];
+    size_t used;
+
+    for (size_t at = 0; at < bytes.length; at += used) {
+        used = 1;
+        if ((bytes.at[at] & 0x80) == 0)
+            continue;
+        json_character(str_of_bytes(bytes.at + at, bytes.length - at), character, &used);
+        if (used == 1)
+            return false;
+    }
+    return true;
+}
+
+void json_put_lossless(struct buf *to, const char *name, struct str bytes)
+{
+    char second[64];
+
+    json_put_text(to, name, bytes);
+    if (json_is_lossless(bytes))
+        return;
+    snprintf(second, sizeof second, "%s_base64", name);
+    json_put_base64(to, second, bytes);
+}

@@ -1,0 +1,260 @@
+#include "client/cli/core/json_record.h"
+
+#include "common/text/json_reader.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { FIELD_KEY = 1, FIELD_KEY_BYTES = 2, FIELD_VALUE = 4, FIELD_VALUE_BYTES = 8, FIELD_HEADER_BYTES = 16 };
+
+#define DEPTH_MAX 200
+
+struct record_parser {
+    struct json_record *it;
+    struct json_reader reader;
+    struct str line;
+    char *copy; /* of the line, made for the first value that is sent as JSON text */
+    unsigned seen;
+};
+
+static bool skip_digits(const char **at, const char *end)
+{
+    const char *start = *at;
+
+    while (*at < end && **at >= '0' && **at <= '9')
+        ++*at;
+    return *at > start;
+}
+
+static bool is_json_literal(struct str word)
+{
+    const char *at = word.at, *end = at + word.length;
+
+    if (str_equal_text(word, "true") || str_equal_text(word, "false") || str_equal_text(word, "null"))
+        return true;
+    at += *at == '-';
+    if (at < end && *at == '0')
+        at++;
+    else if (!skip_digits(&at, end))
+        return false;
+    if (at < end && *at == '.' && (at++, !skip_digits(&at, end)))
+        return false;
+    if (at == end || (*at != 'e' && *at != 'E'))
+        return at == end;
+    at++;
+    at += at < end && (*at == '+' || *at == '-');
+    return skip_digits(&at, end) && at == end;
+}
+
+/* Skips white space.  '\0': the line has ended. */
+static char peek_json(struct json_reader *reader)
+{
+    while (reader->at < reader->end && json_record_is_blank(reader->at, 1))
+        reader->at++;
+    return reader->at < reader->end ? *reader->at : '\0';
+}
+
+static bool check_json_value(struct json_reader *reader, unsigned depth)
+{
+    char first = peek_json(reader);
+    const char *start = reader->at;
+    struct str name;
+
+    if (first != '{' && first != '[')
+        return json_skip(reader) &&
+               (first == '"' || is_json_literal(str_of_bytes(start, (size_t)(reader->at - start))) ||
+                json_fail(reader, "expected a JSON value"));
+    if (depth == DEPTH_MAX)
+        return json_fail(reader, "the value is nested too deeply");
+    json_enter(reader, first);
+    while (json_more(reader, first == '{' ? '}' : ']'))
+        if ((first == '{' && !json_name(reader, &name)) || !check_json_value(reader, depth + 1))
+            return false;
+    return reader->problem == NULL;
+}
+
+/* A string gives its content, null gives null, and any other value gives its JSON text.  The reader decodes
+ * strings in place, so such a value is checked in the copy. */
+static bool read_any(struct record_parser *parser, struct str *ret)
+{
+    struct json_reader *reader = &parser->reader, check;
+    char first = peek_json(reader);
+    size_t offset = (size_t)(reader->at - parser->line.at);
+
+    if (first == '"' || first == 'n')
+        return json_text(reader, ret);
+    if (parser->copy == NULL && (parser->copy = str_dup(parser->line)) == NULL)
+        return json_fail(reader, "out of memory");
+    check = json_reader_of(parser->copy + offset, parser->line.length - offset);
+    if (!check_json_value(&check, 0))
+        return json_fail(reader, check.problem);
+    *ret = str_of_bytes(reader->at, (size_t)(check.at - parser->copy) - offset);
+    reader->at += ret->length;
+    return true;
+}
+
+static bool read_base64(struct record_parser *parser, struct str *ret)
+{
+    return json_bytes(&parser->reader, ret);
+}
+
+static bool store_header(struct json_record *it, struct str name, struct str value)
+{
+    if (it->record.header_count == it->header_capacity) {
+        size_t capacity = it->header_capacity == 0 ? 16 : it->header_capacity * 2;
+        struct pst_header *larger = realloc(it->headers, capacity * sizeof *larger);
+
+        if (larger == NULL)
+            return false;
+        it->headers = larger;
+        it->header_capacity = capacity;
+    }
+    it->headers[it->record.header_count++] =
+        (struct pst_header){name.at, name.length, value.at, value.length};
+    it->record.headers = it->headers;
+    return true;
+}
+
+/* [name, value, name, value ...] as text or base64, or {name: value, ...}, or null. */
+static bool read_headers(struct record_parser *parser, bool in_base64)
+{
+    bool (*read)(struct record_parser * parser, struct str * ret) = in_base64 ? read_base64 : read_any;
+    struct json_reader *reader = &parser->reader;
+    bool is_object = !in_base64 && peek_json(reader) == '{';
+    bool counts = in_base64 || (parser->seen & FIELD_HEADER_BYTES) == 0;
+
+    if (json_take_null(reader))
+        return true;
+    if (!json_enter(reader, is_object ? '{' : '['))
+        return false;
+    if (counts)
+        parser->it->record.header_count = 0;
+    if (in_base64)
+        parser->seen |= FIELD_HEADER_BYTES;
+    while (json_more(reader, is_object ? '}' : ']')) {
+        struct str name, value;
+        bool named = is_object
+                         ? json_name(reader, &name)
+                         : (in_base64 ? json_bytes : json_text)(reader, &name) && json_more(reader, ']');
+
+        if (!named || name.at == NULL || !read(parser, &value))
+            return json_fail(reader, "expected names and values in turn");
+        if (counts && !store_header(parser->it, name, value))
+            return json_fail(reader, "out of memory");
+    }
+    return reader->problem == NULL;
+}
+
+/* The bytes have the last word over the text beside them, whatever their order. */
+static bool read_record_part(struct record_parser *parser, unsigned field, const void **ret,
+                             size_t *ret_length)
+{
+    bool in_base64 = (field & (FIELD_KEY_BYTES | FIELD_VALUE_BYTES)) != 0;
+    struct str part = str_null();
+
+    if (!(in_base64 ? read_base64 : read_any)(parser, &part))
+        return false;
+    if (in_base64 || (parser->seen & field << 1) == 0) {
+        *ret = part.at;
+        *ret_length = part.length;
+    }
+    parser->seen |= field;
+    return true;
+}
+
+static bool read_topic(struct json_reader *reader, const char **ret)
+{
+    struct str topic;
+
+    if (!json_text(reader, &topic))
+        return false;
+    if (topic.at != NULL)
+        ((char *)(uintptr_t)topic.at)[topic.length] = '\0';
+    *ret = topic.at;
+    return true;
+}
+
+/* A "ts" of 0 was written on purpose, so a copied record keeps it. */
+static bool read_timestamp(struct json_reader *reader, int64_t *ret_ms)
+{
+    if (!json_number(reader, ret_ms))
+        return false;
+    if (*ret_ms == 0)
+        *ret_ms = PST_TIMESTAMP_EPOCH;
+    return true;
+}
+
+static bool read_partition(struct json_reader *reader, int32_t *ret)
+{
+    int64_t partition;
+
+    if (!json_number(reader, &partition))
+        return false;
+    *ret = partition < 0 || partition > INT32_MAX ? PST_PARTITION_ANY : (int32_t)partition;
+    return true;
+}
+
+static bool read_member(struct record_parser *parser, struct str name)
+{
+    struct pst_record *record = &parser->it->record;
+    struct json_reader *reader = &parser->reader;
+
+    if (str_equal_text(name, "payload") || str_equal_text(name, "value"))
+        return read_record_part(parser, FIELD_VALUE, &record->value, &record->value_bytes);
+    if (str_equal_text(name, "payload_base64") || str_equal_text(name, "value_base64"))
+        return read_record_part(parser, FIELD_VALUE_BYTES, &record->value, &record->value_bytes);
+    if (str_equal_text(name, "key"))
+        return read_record_part(parser, FIELD_KEY, &record->key, &record->key_bytes);
+    if (str_equal_text(name, "key_base64"))
+        return read_record_part(parser, FIELD_KEY_BYTES, &record->key, &record->key_bytes);
+    if (str_equal_text(name, "headers") || str_equal_text(name, "headers_base64"))
+        return read_headers(parser, name.length > strlen("headers"));
+    if (str_equal_text(name, "topic"))
+        return read_topic(reader, &record->topic);
+    if (str_equal_text(name, "partition"))
+        return read_partition(reader, &record->partition);
+    if (str_equal_text(name, "ts"))
+        return read_timestamp(reader, &record->timestamp_ms);
+    if (str_equal_text(name, "offset") || str_equal_text(name, "tstype") || str_equal_text(name, "broker"))
+        return json_skip(reader); /* the broker's to say */
+    /* ignoring a misspelt "payload" would send a tombstone */
+    return json_fail(reader, "unknown field; the fields are topic, partition, ts, headers, key and payload");
+}
+
+bool json_record_read(struct json_record *it, char *line, size_t length)
+{
+    struct record_parser parser = {
+        .it = it, .reader = json_reader_of(line, length), .line = str_of_bytes(line, length)};
+    struct json_reader *reader = &parser.reader;
+    struct str name, failed = str_null();
+
+    it->record = (struct pst_record)PST_RECORD_INIT;
+    json_enter(reader, '{');
+    while (json_more(reader, '}') && json_name(reader, &name))
+        if (!read_member(&parser, name))
+            failed = name;
+    free(parser.copy);
+    if (json_end(reader) && (parser.seen & (FIELD_VALUE | FIELD_VALUE_BYTES)) != 0)
+        return true;
+    if (failed.at != NULL)
+        snprintf(it->problem, sizeof it->problem, "\"%.*s\": %s",
+                 (int)(failed.length < 40 ? failed.length : 40), failed.at, reader->problem);
+    else
+        snprintf(it->problem, sizeof it->problem, "%s",
+                 reader->problem != NULL ? reader->problem
+                                         : "no payload; \"payload\":null sends a tombstone");
+    return false;
+}
+
+bool json_record_is_blank(const char *line, size_t length)
+{
+    for (size_t i = 0; i < length; i++)
+        if (line[i] != ' ' && line[i] != '\t' && line[i] != '\r' && line[i] != '\n')
+            return false;
+    return true;
+}
+
+void json_record_free(struct json_record *it)
+{
+    free(it->headers);
+}

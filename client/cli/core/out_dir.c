@@ -1,0 +1,136 @@
+#include "client/cli/core/out_dir.h"
+
+#include "client/cli/core/ownership.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define NAME_LENGTH_MAX 60u /* a CN has up to 64 characters */
+
+static bool create_out_dir(const char *path)
+{
+    struct stat parent;
+    mode_t mask;
+    bool made;
+
+    if (!ownership_find(path, &parent))
+        return false;
+    mask = umask(022); /* the broker's user must be able to enter it */
+    made = mkdir(path, 0755) == 0;
+    umask(mask);
+    if (!made)
+        return errno == EEXIST;
+    return geteuid() != 0 || parent.st_uid == 0 || lchown(path, parent.st_uid, parent.st_gid) == 0;
+}
+
+bool out_dir_open(struct out_dir *dir, const struct cli *cli, const char *path, bool replace)
+{
+    *dir = (struct out_dir){.cli = cli, .replace = replace};
+    if (create_out_dir(path) && realpath(path, dir->path) != NULL && stat(dir->path, &dir->info) == 0)
+        return true;
+    cli_complain(cli, "%s: %s", path, strerror(errno));
+    return false;
+}
+
+bool out_dir_is_for_service(const struct out_dir *dir)
+{
+    char path[PATH_MAX], *slash;
+    struct stat info;
+
+    memcpy(path, dir->path, sizeof path);
+    while (stat(path, &info) == 0 && (info.st_mode & S_ISGID) != 0 && info.st_gid == dir->info.st_gid) {
+        if ((info.st_mode & (S_IWGRP | S_IRWXO)) == 0)
+            return true;
+        slash = strrchr(path, '/');
+        *slash = '\0';
+    }
+    return false;
+}
+
+void out_dir_path(const struct out_dir *dir, const char *name, const char *suffix, char path[PATH_MAX])
+{
+    if (snprintf(path, PATH_MAX, "%s/%s%s", dir->path, name, suffix) >= PATH_MAX)
+        path[0] = '\0'; /* no such file */
+}
+
+bool out_dir_has(const struct out_dir *dir, const char *name, const char *suffix)
+{
+    char path[PATH_MAX];
+
+    out_dir_path(dir, name, suffix, path);
+    return access(path, F_OK) == 0;
+}
+
+static bool write_content(int fd, const struct buf *content)
+{
+    size_t written = 0;
+
+    if (content->status != PST_OK) {
+        errno = ENOMEM;
+        return false;
+    }
+    while (written < content->length) {
+        ssize_t count = write(fd, content->at + written, content->length - written);
+
+        if (count < 0 && errno != EINTR)
+            return false;
+        written += count < 0 ? 0 : (size_t)count;
+    }
+    return fsync(fd) == 0;
+}
+
+static bool set_access(const struct out_dir *dir, int fd, const char *path, mode_t mode,
+                       const struct stat *owner)
+{
+    struct stat old;
+
+    if (lstat(path, &old) == 0 && S_ISREG(old.st_mode)) {
+        /* An ordinary user cannot keep every group.  The old mode is then not safe either. */
+        if (fchown(fd, old.st_uid, old.st_gid) == 0)
+            mode = old.st_mode & (mode | S_IRGRP);
+    } else if (geteuid() == 0) {
+        bool inherits_group = (dir->info.st_mode & S_ISGID) != 0;
+
+        owner = owner != NULL ? owner : &dir->info;
+        if (owner->st_uid != 0 && fchown(fd, owner->st_uid, inherits_group ? (gid_t)-1 : owner->st_gid) != 0)
+            return false;
+    }
+    return fchmod(fd, mode) == 0;
+}
+
+bool out_dir_write(const struct out_dir *dir, const char *name, const char *suffix, mode_t mode,
+                   const struct stat *owner, const struct buf *content)
+{
+    char path[PATH_MAX], fresh[PATH_MAX + 4];
+    bool done;
+    int fd;
+
+    out_dir_path(dir, name, suffix, path);
+    snprintf(fresh, sizeof fresh, "%s.new", path);
+    unlink(fresh);
+    fd = open(fresh, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    done = fd >= 0 && set_access(dir, fd, path, mode, owner) && write_content(fd, content) &&
+           (dir->replace ? rename(fresh, path) : link(fresh, path)) == 0;
+    if (!done)
+        cli_complain(dir->cli, "%s: %s", path, strerror(errno));
+    if (fd >= 0) {
+        close(fd);
+        unlink(fresh);
+    }
+    return done;
+}
+
+bool out_dir_check_name(const struct cli *cli, const char *name)
+{
+    size_t length = strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-");
+
+    if (length > 0 && name[length] == '\0' && length <= NAME_LENGTH_MAX && name[0] != '.' &&
+        strcmp(name, "ca") != 0 && strcmp(name, "ca-key") != 0)
+        return true;
+    cli_complain(cli, "the name '%s' must be up to %u letters, digits, dots and dashes, and not ca", name,
+                 NAME_LENGTH_MAX);
+    return false;
+}

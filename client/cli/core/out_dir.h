@@ -1,0 +1,35 @@
+/* A directory into which a command writes certificates and settings. */
+#ifndef PENSTOCK_CLIENT_CLI_CORE_OUT_DIR_H
+#define PENSTOCK_CLIENT_CLI_CORE_OUT_DIR_H
+
+#include "client/cli/core/cli.h"
+#include "common/buf.h"
+
+#include <limits.h>
+#include <sys/stat.h>
+
+struct out_dir {
+    const struct cli *cli;
+    char path[PATH_MAX]; /* absolute */
+    struct stat info;    /* as root, the command gives its files to this owner */
+    bool replace;        /* existing files are replaced, and keep their owner and mode */
+};
+
+/* Creates the directory if necessary; as root, for the owner of its parent.  False: the error was printed. */
+bool out_dir_open(struct out_dir *dir, const struct cli *cli, const char *path, bool replace);
+/* Whether the directory has its group from a directory that only this group can read, as in the packages'
+ * /etc/penstock (mode 2750). */
+bool out_dir_is_for_service(const struct out_dir *dir);
+
+void out_dir_path(const struct out_dir *dir, const char *name, const char *suffix, char path[PATH_MAX]);
+bool out_dir_has(const struct out_dir *dir, const char *name, const char *suffix);
+/* Writes NAME + SUFFIX completely or not at all, because a broker may be reading it.  owner NULL: the
+ * directory's.  False: the error was printed. */
+bool out_dir_write(const struct out_dir *dir, const char *name, const char *suffix, mode_t mode,
+                   const struct stat *owner, const struct buf *content);
+
+/* Whether a user's or broker's name can be a file name and a certificate's CN.  False: the error was printed.
+ */
+bool out_dir_check_name(const struct cli *cli, const char *name);
+
+#endif

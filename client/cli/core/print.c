@@ -1,0 +1,79 @@
+#include "client/cli/core/print.h"
+
+#include "common/text/json.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* Looks at the first character of the text, which is not empty. */
+static bool starts_printable(struct str text, size_t *ret_bytes)
+{
+    const unsigned char *at = (const unsigned char *)text.at;
+    char ignored[JSON_CHARACTER_BYTES_MAX];
+
+    json_character(text, ignored, ret_bytes);
+    if (*ret_bytes == 1)
+        return at[0] >= ' ' && at[0] < 0x7f;
+    if (at[0] == 0xc2)
+        return at[1] >= 0xa0; /* U+0080 to U+009F are control characters */
+    if (at[0] == 0xe2 && at[1] == 0x80)
+        return at[2] < 0xa8 || at[2] > 0xae; /* U+2028 to U+202E: line separators, direction overrides */
+    if (at[0] == 0xe2 && at[1] == 0x81)
+        return at[2] < 0xa6 || at[2] > 0xa9; /* U+2066 to U+2069: direction isolates */
+    return true;
+}
+
+bool cli_is_printable(struct str text)
+{
+    size_t bytes;
+
+    for (size_t at = 0; at < text.length; at += bytes)
+        if (!starts_printable(str_of_bytes(text.at + at, text.length - at), &bytes))
+            return false;
+    return true;
+}
+
+void cli_print_escaped(FILE *out, struct str text, const char *special)
+{
+    size_t start = 0, bytes;
+
+    for (size_t at = 0; at < text.length; at += bytes) {
+        bool printable = starts_printable(str_of_bytes(text.at + at, text.length - at), &bytes);
+
+        if (printable && strchr(special, text.at[at]) == NULL)
+            continue;
+        fwrite(text.at + start, 1, at - start, out);
+        start = at + bytes;
+        if (printable)
+            fprintf(out, "\\%c", text.at[at]);
+        for (size_t i = at; i < start && !printable; i++)
+            fprintf(out, "\\x%02x", (unsigned char)text.at[i]);
+    }
+    if (start < text.length)
+        fwrite(text.at + start, 1, text.length - start, out);
+}
+
+void cli_vprintf(FILE *out, const char *format, va_list arguments)
+{
+    bool ends_line = format[0] != '\0' && format[strlen(format) - 1] == '\n';
+    char *text;
+    int length = vasprintf(&text, format, arguments);
+
+    if (length < 0) {
+        fputs("penstock: out of memory\n", stderr);
+        exit(EXIT_FAILURE);
+    }
+    cli_print_escaped(out, str_of_bytes(text, (size_t)length - ends_line), "");
+    if (ends_line)
+        fputc('\n', out);
+    free(text);
+}
+
+void cli_printf(FILE *out, const char *format, ...)
+{
+    va_list arguments;
+
+    va_start(arguments, format);
+    cli_vprintf(out, format, arguments);
+    va_end(arguments);
+}

@@ -1,0 +1,22 @@
+/* Prints text that other people have chosen, such as the names of groups, users and clients, so that it
+ * cannot control a terminal or add lines to a list.  Any thread.
+ *
+ * Control characters, characters that change the direction of text and bytes that are not UTF-8 are printed
+ * as \xNN. */
+#ifndef PENSTOCK_CLIENT_CLI_CORE_PRINT_H
+#define PENSTOCK_CLIENT_CLI_CORE_PRINT_H
+
+#include "common/str.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+/* Like fprintf.  A newline at the end of the format is the only control character that is not escaped. */
+void cli_printf(FILE *out, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void cli_vprintf(FILE *out, const char *format, va_list arguments) __attribute__((format(printf, 2, 0)));
+/* Also puts a backslash before each character in `special`. */
+void cli_print_escaped(FILE *out, struct str text, const char *special);
+/* Whether the text prints without \xNN. */
+bool cli_is_printable(struct str text);
+
+#endif

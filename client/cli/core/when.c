@@ -1,0 +1,132 @@
+#include "client/cli/core/when.h"
+
+#include "common/str.h"
+
+#include <time.h>
+
+#define DAY_MS        (24 * 3600 * INT64_C(1000))
+
+/* March 1973 and the year 9999.  A number outside is one of seconds, a date without dashes, or one of micro-
+ * or nanoseconds; 0 is the beginning. */
+#define NUMBER_MS_MIN INT64_C(100000000000)
+#define NUMBER_MS_MAX INT64_C(253402300799999)
+
+/* Exactly `digits` digits with a value up to `max`. */
+static bool read_digits(const char **at, int digits, int max, int *ret)
+{
+    int value = 0;
+
+    for (int i = 0; i < digits; i++, ++*at) {
+        if (**at < '0' || **at > '9')
+            return false;
+        value = value * 10 + (**at - '0');
+    }
+    *ret = value;
+    return value <= max;
+}
+
+static bool skip(const char **at, char c)
+{
+    if (**at != c)
+        return false;
+    ++*at;
+    return true;
+}
+
+/* Z, +hh, +hh:mm, +hhmm. */
+static bool read_zone(const char **at, int64_t *ret_ms)
+{
+    int sign = **at == '-' ? -1 : 1, hours, minutes = 0;
+
+    *ret_ms = 0;
+    if (skip(at, 'Z'))
+        return true;
+    ++*at;
+    if (!read_digits(at, 2, 18, &hours))
+        return false;
+    if (**at != '\0' && (skip(at, ':'), !read_digits(at, 2, 59, &minutes)))
+        return false;
+    *ret_ms = sign * (hours * 60 + minutes) * INT64_C(60000);
+    return true;
+}
+
+/* [hh:mm[:ss[.mmm]]] after the T. */
+static bool read_clock(const char **at, struct tm *tm, int *ret_ms)
+{
+    if (!read_digits(at, 2, 23, &tm->tm_hour) || !skip(at, ':') || !read_digits(at, 2, 59, &tm->tm_min))
+        return false;
+    if (skip(at, ':') && !read_digits(at, 2, 60, &tm->tm_sec))
+        return false;
+    return !skip(at, '.') || read_digits(at, 3, 999, ret_ms);
+}
+
+bool when_parse(const char *text, int64_t *ret_ms)
+{
+    struct tm tm = {0}, checked;
+    const char *at = text;
+    int64_t zone_ms = 0;
+    int ms = 0;
+    time_t seconds;
+
+    if (str_parse_i64(str_of(text), ret_ms))
+        return *ret_ms == 0 || (*ret_ms >= NUMBER_MS_MIN && *ret_ms <= NUMBER_MS_MAX);
+    if (!read_digits(&at, 4, 9999, &tm.tm_year) || !skip(&at, '-') || !read_digits(&at, 2, 12, &tm.tm_mon) ||
+        !skip(&at, '-') || !read_digits(&at, 2, 31, &tm.tm_mday))
+        return false;
+    tm.tm_year -= 1900;
+    tm.tm_mon--;
+    if (skip(&at, 'T') && !read_clock(&at, &tm, &ms))
+        return false;
+    if (*at != '\0' && ((*at != 'Z' && *at != '+' && *at != '-') || !read_zone(&at, &zone_ms) || *at != '\0'))
+        return false;
+    checked = tm;
+    seconds = timegm(&checked);
+    if (checked.tm_mday != tm.tm_mday) /* February 30 */
+        return false;
+    *ret_ms = (int64_t)seconds * 1000 + ms - zone_ms;
+    return *ret_ms >= 0;
+}
+
+bool when_parse_duration(const char *text, int64_t *ret_ms)
+{
+    static const struct {
+        char letter;
+        bool is_clock;
+        int64_t ms;
+    } units[] = {{'W', false, 7 * DAY_MS},
+                 {'D', false, DAY_MS},
+                 {'H', true, 3600000},
+                 {'M', true, 60000},
+                 {'S', true, 1000}};
+    const char *at = text;
+    bool clock = false, any = false;
+    int64_t total = 0;
+    size_t unit = 0;
+
+    if (!skip(&at, 'P'))
+        return false;
+    while (*at != '\0') {
+        int64_t number = 0, thousandths = 0, scale = 100;
+        bool digits = false;
+
+        if (!clock && skip(&at, 'T')) {
+            clock = true;
+            any = false;
+            continue;
+        }
+        for (; *at >= '0' && *at <= '9' && number < INT64_C(100000000); ++at, digits = true)
+            number = number * 10 + (*at - '0');
+        if (digits && skip(&at, '.'))
+            for (; *at >= '0' && *at <= '9'; ++at, scale /= 10)
+                thousandths += (*at - '0') * scale;
+        while (unit < 5 && (units[unit].letter != *at || units[unit].is_clock != clock))
+            unit++;
+        if (!digits || unit == 5 || (scale != 100 && *at != 'S'))
+            return false;
+        total += number * units[unit++].ms + thousandths;
+        any = true;
+        at++;
+    }
+    *ret_ms = total;
+    return any;
+}

@@ -1,0 +1,265 @@
+/* penstock dump: segments, indexes, snapshots, checkpoints, as text or JSON. */
+#include "client/cli/offline/dump.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+static const char usage[] =
+    "usage: penstock dump [OPTION]... FILE|DIRECTORY...\n"
+    "\n"
+    "Shows and checks the files of a Penstock or Apache Kafka data directory: CRCs, sizes, and the order of\n"
+    "offsets and index entries.  A DIRECTORY stands for its files and those of its partitions.  The command\n"
+    "needs no broker, and can read the files of a running one.\n"
+    "\n"
+    "  .log .checkpoint   record batches, and with -r their records; cluster metadata, group and "
+    "transaction\n"
+    "                     records are decoded\n"
+    "  .index .timeindex .txnindex .snapshot   the entries\n"
+    "  checkpoints, meta.properties, partition.metadata   the text\n"
+    "\n"
+    "With -q it shows only problems.  It exits with 1 if a file has a problem.\n";
+
+static const char examples[] =
+    "  penstock dump /var/lib/penstock/orders-0\n"
+    "  penstock dump -r /var/lib/penstock/__cluster_metadata-0/00000000000000000000.log\n"
+    "  penstock dump --verify /var/lib/penstock && echo all is well\n";
+
+static const struct cli_flag flags[] = {
+    {'r', "records", NULL, CLI_SWITCH(struct dump, records), NULL, "show the records of each batch"},
+    {'o', "offset", "N", CLI_NUMBER(struct dump, from_offset, 0, INT64_MAX), NULL,
+     "skip batches that end below offset N"},
+    {'c', "count", "N", CLI_NUMBER(struct dump, count_max, 1, INT64_MAX), NULL,
+     "show at most N batches or entries of each file"},
+    {0, "verify", NULL, CLI_SWITCH(struct dump, verify), NULL,
+     "like -q, and also check that a partition's files are consistent: offsets across segments, index "
+     "entries and checkpoints"},
+};
+
+void dump_problem(struct dump *dump, int64_t position, const char *format, ...)
+{
+    va_list arguments;
+
+    fflush(stdout);
+    cli_progress_end(&dump->progress);
+    cli_printf(stderr, "penstock dump: %s: at byte %lld: ", dump->path, (long long)position);
+    va_start(arguments, format);
+    cli_vprintf(stderr, format, arguments);
+    va_end(arguments);
+    fputc('\n', stderr);
+    dump->problem_count++;
+}
+
+typedef bool (*dump_file_fn)(struct dump *dump, FILE *file);
+
+/* NULL: not a file of a data directory. */
+static dump_file_fn kind_of(const char *name)
+{
+    static const struct {
+        const char *suffix;
+        dump_file_fn show;
+    } kinds[] = {
+        {".log", dump_batches},
+        {".checkpoint", dump_batches},
+        {".index", dump_offset_index},
+        {".timeindex", dump_time_index},
+        {".txnindex", dump_txn_index},
+        {".snapshot", dump_producer_snapshot},
+        {"-checkpoint", dump_text},
+        {"meta.properties", dump_text},
+        {"partition.metadata", dump_text},
+    };
+    size_t length = strlen(name);
+
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        size_t suffix = strlen(kinds[i].suffix);
+
+        if (length >= suffix && strcmp(name + length - suffix, kinds[i].suffix) == 0)
+            return kinds[i].show;
+    }
+    return NULL;
+}
+
+static void print_file(const struct dump *dump, const struct stat *info)
+{
+    if (dump->problems)
+        return;
+    if (dump->cli.json) {
+        struct buf *json = json_line_begin();
+
+        json_put_text(json, "file", str_of(dump->path));
+        json_put_number(json, "size", info->st_size);
+        json_line_end(stdout);
+    } else {
+        cli_printf(stdout, "== %s  %lld bytes\n", dump->path, (long long)info->st_size);
+    }
+}
+
+static bool dump_file(struct dump *dump, const char *path, dump_file_fn show)
+{
+    FILE *file = fopen(path, "rb");
+    struct stat info;
+    bool shown = false;
+
+    dump->path = path;
+    if (file == NULL || fstat(fileno(file), &info) != 0) {
+        cli_complain(&dump->cli, "%s: %s", path, strerror(errno));
+    } else {
+        print_file(dump, &info);
+        dump->file_count++;
+        shown = show(dump, file);
+        if (shown && ferror(file)) {
+            cli_complain(&dump->cli, "%s: %s", path, strerror(errno));
+            shown = false;
+        }
+    }
+    if (file != NULL)
+        fclose(file);
+    return shown;
+}
+
+#define DEPTH_MAX 2 /* the log directory, its partitions */
+
+static bool dump_path(struct dump *dump, const char *path, unsigned depth);
+
+static bool is_interesting(const char *directory, const char *name, unsigned depth)
+{
+    char path[4096];
+    struct stat info;
+
+    if (name[0] == '.' || snprintf(path, sizeof path, "%s/%s", directory, name) >= (int)sizeof path ||
+        stat(path, &info) != 0)
+        return false;
+    return S_ISDIR(info.st_mode) ? depth < DEPTH_MAX : kind_of(name) != NULL;
+}
+
+static bool dump_directory(struct dump *dump, const char *path, unsigned depth)
+{
+    struct dirent **names;
+    int count = scandir(path, &names, NULL, alphasort);
+    bool shown = true;
+
+    if (count < 0) {
+        cli_complain(&dump->cli, "%s: %s", path, strerror(errno));
+        return false;
+    }
+    dump->next_offset = 0;
+    for (int i = 0; i < count; i++) {
+        char inner[4096];
+
+        if (is_interesting(path, names[i]->d_name, depth)) {
+            snprintf(inner, sizeof inner, "%s/%s", path, names[i]->d_name);
+            shown = dump_path(dump, inner, depth) && shown;
+        }
+        free(names[i]);
+    }
+    free(names);
+    return shown;
+}
+
+static bool dump_path(struct dump *dump, const char *path, unsigned depth)
+{
+    struct stat info;
+    dump_file_fn show = kind_of(path);
+
+    if (stat(path, &info) != 0) {
+        cli_complain(&dump->cli, "%s: %s", path, strerror(errno));
+        return false;
+    }
+    if (S_ISDIR(info.st_mode))
+        return dump_directory(dump, path, depth + 1);
+    if (show == NULL) {
+        cli_complain(&dump->cli,
+                     "%s: not a file of a data directory (.log .index .timeindex .txnindex .snapshot "
+                     ".checkpoint meta.properties partition.metadata)",
+                     path);
+        return false;
+    }
+    return dump_file(dump, path, show);
+}
+
+/* How much there is to read, for the progress. */
+static uint64_t bytes_to_dump(const char *path, unsigned depth)
+{
+    struct dirent **names;
+    struct stat info;
+    uint64_t bytes = 0;
+    int count;
+
+    if (stat(path, &info) != 0)
+        return 0;
+    if (!S_ISDIR(info.st_mode))
+        return kind_of(path) == dump_batches ? (uint64_t)info.st_size : 0;
+    count = depth > DEPTH_MAX ? 0 : scandir(path, &names, NULL, NULL);
+    for (int i = 0; i < count; i++) {
+        char inner[4096];
+
+        if (names[i]->d_name[0] != '.' &&
+            snprintf(inner, sizeof inner, "%s/%s", path, names[i]->d_name) < (int)sizeof inner)
+            bytes += bytes_to_dump(inner, depth + 1);
+        free(names[i]);
+    }
+    if (count > 0)
+        free(names);
+    return bytes;
+}
+
+static void print_verdict(const struct dump *dump)
+{
+    if (dump->cli.json) {
+        struct buf *json = json_line_begin();
+
+        json_put_number(json, "files", (int64_t)dump->file_count);
+        json_put_number(json, "bytes", (int64_t)dump->bytes);
+        json_put_number(json, "problems", (int64_t)dump->problem_count);
+        json_line_end(stdout);
+    } else if (!dump->cli.quiet && dump->problem_count == 0) {
+        printf("%llu files with %llu bytes of records: all is well\n", (unsigned long long)dump->file_count,
+               (unsigned long long)dump->bytes);
+    }
+}
+
+static int run_dump(struct dump *dump)
+{
+    bool shown = true;
+
+    if (dump->cli.argc == 0)
+        return cli_usage(&dump->cli, "expected a file or a directory");
+    dump->problems = dump->cli.quiet || dump->verify;
+    for (int i = 0; i < dump->cli.argc && dump->verify; i++)
+        dump->bytes_total += bytes_to_dump(dump->cli.argv[i], 0);
+    cli_progress_start(&dump->progress, &dump->cli);
+    dump->progress.shown = dump->progress.shown && dump->problems;
+    for (int i = 0; i < dump->cli.argc; i++)
+        shown = dump_path(dump, dump->cli.argv[i], 0) && shown;
+    cli_progress_end(&dump->progress);
+    if (shown && dump->file_count == 0) {
+        cli_complain(&dump->cli, "no file of a data directory found");
+        shown = false;
+    }
+    if (dump->verify && shown)
+        print_verdict(dump);
+    if (dump->problem_count > 0)
+        cli_complain(&dump->cli, "%llu problems in %llu files", (unsigned long long)dump->problem_count,
+                     (unsigned long long)dump->file_count);
+    return shown && dump->problem_count == 0 ? CLI_OK : CLI_FAILED;
+}
+
+static const struct cli_syntax syntax = {
+    .command = "dump", .usage = usage, .examples = examples, CLI_FLAGS(flags), .without = "bFXt"};
+
+int cli_dump(int argc, char **argv)
+{
+    struct dump dump = {.from_offset = -1, .count_max = -1};
+    int code = cli_read(&dump.cli, &syntax, argc, argv, &dump);
+
+    if (code == CLI_OK)
+        code = run_dump(&dump);
+    cli_end(&dump.cli);
+    return code;
+}

@@ -1,0 +1,324 @@
+/* One record: key, value and headers as text, or decoded when its topic is one of the broker's own.
+ * The functions write to `json`, or print text if that is NULL. */
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/print.h"
+#include "client/cli/offline/dump.h"
+
+#include "common/arena.h"
+#include "common/repeated.h"
+#include "protocol/schemas.h"
+
+#include <string.h>
+
+#define DECODED_BYTES_MAX ((size_t)64 << 20)
+
+/* ---- bytes for people ---- */
+
+static void print_record_text(struct str text)
+{
+    cli_print_escaped(stdout, text.at == NULL ? STR_LITERAL("null") : text, "\\");
+}
+
+static void print_part(struct buf *json, const char *name, struct str text)
+{
+    if (json != NULL) {
+        json_put_lossless(json, name, text);
+        return;
+    }
+    printf("  %s ", name);
+    print_record_text(text);
+}
+
+/* The headers of a record, and which of them have the same name. */
+struct headers {
+    struct str *names, *values;
+    struct repeated *repeated;
+    uint32_t *next; /* the next one of the same name; 0: none */
+    uint32_t count;
+};
+
+static bool collect_headers(struct arena *arena, struct str rest, struct headers *ret)
+{
+    struct record_header header;
+    struct str again = rest;
+    uint32_t *last, at = 0;
+
+    *ret = (struct headers){0};
+    while (record_header_next(&again, &header))
+        ret->count++;
+    ret->names = arena_array(arena, ret->count + 1, sizeof *ret->names);
+    ret->values = arena_array(arena, ret->count + 1, sizeof *ret->values);
+    ret->next = arena_array(arena, ret->count + 1, sizeof *ret->next);
+    last = arena_array(arena, ret->count + 1, sizeof *last);
+    if (ret->names == NULL || ret->values == NULL || ret->next == NULL || last == NULL)
+        return false;
+    for (; record_header_next(&rest, &header); at++) {
+        ret->names[at] = header.key;
+        ret->values[at] = header.value;
+    }
+    ret->repeated = repeated_find(arena, ret->names, ret->count);
+    if (ret->repeated == NULL)
+        return false;
+    for (uint32_t i = 0; i < ret->count; i++) {
+        uint32_t first = ret->repeated[i].first;
+
+        ret->next[i] = 0;
+        if (first != i)
+            ret->next[last[first]] = i;
+        last[first] = i;
+    }
+    return true;
+}
+
+/* An object, as it always was; a name that comes more than once has the list of its values. */
+static void print_json_headers(struct buf *json, struct str raw)
+{
+    struct arena *arena = arena_new(DECODED_BYTES_MAX);
+    struct headers headers = {0};
+    bool is_text = true;
+
+    if (arena == NULL || !collect_headers(arena, raw, &headers))
+        headers.count = 0;
+    json_open(json, "headers", '{');
+    for (uint32_t i = 0; i < headers.count; i++) {
+        bool several = headers.repeated[i].count > 1;
+
+        is_text = is_text && json_is_lossless(headers.names[i]) && json_is_lossless(headers.values[i]);
+        if (headers.repeated[i].first != i)
+            continue;
+        json_put_name(json, headers.names[i]);
+        if (several)
+            json_open(json, NULL, '[');
+        json_put_text(json, NULL, headers.values[i]);
+        for (uint32_t k = headers.next[i]; k > 0; k = headers.next[k])
+            json_put_text(json, NULL, headers.values[k]);
+        if (several)
+            json_close(json, ']');
+    }
+    json_close(json, '}');
+    if (!is_text) {
+        json_open(json, "headers_base64", '[');
+        for (uint32_t i = 0; i < headers.count; i++) {
+            json_put_base64(json, NULL, headers.names[i]);
+            json_put_base64(json, NULL, headers.values[i]);
+        }
+        json_close(json, ']');
+    }
+    arena_free(arena);
+}
+
+static void print_plain(struct buf *json, const struct record *record)
+{
+    struct str rest = record->raw_headers;
+    struct record_header header;
+
+    print_part(json, "key", record->key);
+    print_part(json, "value", record->value);
+    if (json == NULL) {
+        while (record_header_next(&rest, &header)) {
+            fputs("  header ", stdout);
+            print_record_text(header.key);
+            putchar('=');
+            print_record_text(header.value);
+        }
+        return;
+    }
+    print_json_headers(json, record->raw_headers);
+}
+
+/* ---- records the broker itself writes ---- */
+
+static const struct message_schema *schema_named(const char *name)
+{
+    size_t count;
+    const struct schema_row *rows = schemas_all(&count);
+
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(rows[i].name, name) == 0)
+            return rows[i].schema;
+    }
+    return NULL;
+}
+
+/* `belongs` tells the records of groups, transactions and share groups apart: each number from 0. */
+static const struct message_schema *schema_of_kind(const char *kind, int16_t number,
+                                                   bool (*belongs)(const char *))
+{
+    size_t count;
+    const struct schema_row *rows = schemas_all(&count);
+
+    for (size_t i = 0; i < count; i++) {
+        if (rows[i].key == number && strcmp(rows[i].kind, kind) == 0 &&
+            (belongs == NULL || belongs(rows[i].name)))
+            return rows[i].schema;
+    }
+    return NULL;
+}
+
+static bool name_starts_with(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+static bool is_of_transactions(const char *name)
+{
+    return name_starts_with(name, "TransactionLog");
+}
+
+static bool is_of_share_state(const char *name)
+{
+    return name_starts_with(name, "ShareSnapshot") || name_starts_with(name, "ShareUpdate");
+}
+
+static bool is_of_groups(const char *name)
+{
+    return !is_of_transactions(name) && !is_of_share_state(name);
+}
+
+/* Prints `,"name":{"type":…,"version":…,"data":…}` or `  type vN {…}`; false: not decodable. */
+static bool print_decoded(struct buf *json, const char *name, const struct message_schema *schema,
+                          int16_t version, struct wire_reader *reader)
+{
+    struct arena *arena = arena_new(DECODED_BYTES_MAX);
+    struct buf text;
+    void *message = NULL;
+    bool decoded;
+
+    buf_init(&text, DECODED_BYTES_MAX);
+    if (schema != NULL && arena != NULL)
+        message = arena_alloc(arena, message_struct_size(schema));
+    decoded = message != NULL && message_decode(schema, version, reader, arena, message) == PST_OK &&
+              wire_left(reader) == 0;
+    if (decoded)
+        message_format_json(schema, version, message, &text);
+    decoded = decoded && text.status == PST_OK;
+    if (decoded && json != NULL) {
+        json_open(json, name, '{');
+        json_put_text(json, "type", str_of(message_name(schema)));
+        json_put_number(json, "version", version);
+        json_put_name(json, str_of("data"));
+        buf_append_str(json, buf_view(&text));
+        json_close(json, '}');
+    } else if (decoded) {
+        cli_printf(stdout, "  %s v%d %.*s", message_name(schema), version, (int)text.length,
+                   (const char *)text.at);
+    }
+    buf_free(&text);
+    arena_free(arena);
+    return decoded;
+}
+
+/* The value's version is its first field, or stands in front of an EndTxnMarker. */
+static bool print_control(struct buf *json, const struct record *record)
+{
+    static const char *const names[] = {
+        "abort", "commit", "leader-change", "snapshot-header", "snapshot-footer", "kraft-version", "voters"};
+    static const char *const schemas[] = {
+        "EndTxnMarker",         "EndTxnMarker",       "LeaderChangeMessage", "SnapshotHeaderRecord",
+        "SnapshotFooterRecord", "KRaftVersionRecord", "VotersRecord"};
+    struct wire_reader key = wire_reader_of(record->key.at, record->key.length);
+    struct wire_reader value = wire_reader_of(record->value.at, record->value.length);
+    struct wire_reader peek = value;
+    int16_t version = (int16_t)wire_read_u16(&peek);
+    uint16_t type;
+
+    wire_read_u16(&key);
+    type = wire_read_u16(&key);
+    if (key.status != PST_OK || peek.status != PST_OK || type >= sizeof names / sizeof names[0])
+        return false;
+    if (json != NULL)
+        json_put_text(json, "control", str_of(names[type]));
+    else
+        printf("  control %s", names[type]);
+    return print_decoded(json, "decoded", schema_named(schemas[type]), version, type <= 1 ? &peek : &value);
+}
+
+/* Value: frame version, type, version, message. */
+static bool print_metadata(struct buf *json, const struct record *record)
+{
+    struct wire_reader value = wire_reader_of(record->value.at, record->value.length);
+    uint32_t frame = wire_read_uvarint(&value);
+    uint32_t type = wire_read_uvarint(&value);
+    uint32_t version = wire_read_uvarint(&value);
+
+    return value.status == PST_OK && frame == 1 && type <= INT16_MAX && version <= INT16_MAX &&
+           print_decoded(json, "decoded", schema_of_kind("record", (int16_t)type, NULL), (int16_t)version,
+                         &value);
+}
+
+/* Key: its type and the key; value: version and message, null for a tombstone. */
+static bool print_coordinator(struct buf *json, const struct record *record,
+                              bool (*belongs)(const char *name))
+{
+    struct wire_reader key = wire_reader_of(record->key.at, record->key.length);
+    struct wire_reader value = wire_reader_of(record->value.at, record->value.length);
+    int16_t type = (int16_t)wire_read_u16(&key);
+    const struct message_schema *schema;
+    int16_t version;
+
+    if (belongs == is_of_groups && type == 0)
+        type = 1; /* an offset commit is keyed 0 or 1, and means the same */
+    schema = schema_of_kind("key", type, belongs);
+    if (key.status != PST_OK || schema == NULL ||
+        !print_decoded(json, "key", schema, message_version_min(schema), &key))
+        return false;
+    if (record->value.at == NULL) {
+        if (json != NULL)
+            json_put_null(json, "value");
+        else
+            fputs("  deleted", stdout);
+        return true;
+    }
+    version = (int16_t)wire_read_u16(&value);
+    if (value.status != PST_OK ||
+        !print_decoded(json, "value", schema_of_kind("value", type, belongs), version, &value))
+        print_part(json, "value", record->value);
+    return true;
+}
+
+/* The file's folder is the topic and the partition. */
+static bool is_in_topic(const char *path, const char *topic)
+{
+    const char *end = strrchr(path, '/');
+    const char *start = end;
+
+    if (end == NULL)
+        return false;
+    while (start > path && start[-1] != '/')
+        start--;
+    return name_starts_with(start, topic) && start[strlen(topic)] == '-';
+}
+
+static bool print_known(struct buf *json, const char *path, const struct record_batch_info *batch,
+                        const struct record *record)
+{
+    if (batch->attributes & RECORD_BATCH_CONTROL)
+        return print_control(json, record);
+    if (is_in_topic(path, "__cluster_metadata"))
+        return print_metadata(json, record);
+    if (is_in_topic(path, "__consumer_offsets"))
+        return print_coordinator(json, record, is_of_groups);
+    if (is_in_topic(path, "__transaction_state"))
+        return print_coordinator(json, record, is_of_transactions);
+    if (is_in_topic(path, "__share_group_state"))
+        return print_coordinator(json, record, is_of_share_state);
+    return false;
+}
+
+void dump_record(const struct dump *dump, const struct record_batch_info *batch, const struct record *record)
+{
+    struct buf *json = dump->cli.json ? json_line_begin() : NULL;
+
+    if (json != NULL) {
+        json_put_number(json, "offset", record->offset);
+        json_put_number(json, "timestamp", record->timestamp_ms);
+    } else {
+        printf("  offset %lld  time %lld", (long long)record->offset, (long long)record->timestamp_ms);
+    }
+    if (!print_known(json, dump->path, batch, record))
+        print_plain(json, record);
+    if (json != NULL)
+        json_line_end(stdout);
+    else
+        putchar('\n');
+}

@@ -1,0 +1,228 @@
+#include "client/cli/offline/promote.h"
+#include "client/cli/core/json_line.h"
+#include "client/cli/core/ownership.h"
+#include "client/cli/core/print.h"
+
+#include "broker/log/files/checkpoint.h"
+#include "broker/log/files/log_dir.h"
+#include "broker/metadata/export.h"
+#include "broker/metadata/incarnation.h"
+#include "broker/metadata/metadata.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define BOOTSTRAP_BYTES_MAX (1u << 30)
+#define MODE_DIR            0755
+#define KEPT_SUFFIX         "-standalone-metadata"
+
+struct promotion {
+    const struct cli *cli;
+    const char *controllers;
+    struct log_dir *dir; /* locked: no daemon can start meanwhile */
+    const struct metadata_image *image;
+    struct buf bootstrap;
+    char *log;  /* the metadata as it is */
+    char *kept; /* where it goes, out of log.dirs: it must not be opened again */
+    char *file; /* for the controllers */
+};
+
+static char *join_text(const char *a, const char *b)
+{
+    char *text;
+
+    return asprintf(&text, "%s%s", a, b) < 0 ? NULL : text;
+}
+
+/* ---- what stands against it ---- */
+
+static bool has_file(const char *directory, const char *name)
+{
+    char *path;
+    bool found = asprintf(&path, "%s/%s", directory, name) >= 0;
+
+    if (!found)
+        return false;
+    found = access(path, F_OK) == 0;
+    free(path);
+    return found;
+}
+
+static bool may_promote(const struct cli *cli, const char *directory)
+{
+    if (!has_file(directory, META_PROPERTIES_FILE)) {
+        cli_complain(cli, "%s is no directory of a broker", directory);
+        return false;
+    }
+    if (!has_file(directory, METADATA_DIR_NAME)) {
+        cli_complain(cli,
+                     "%s does not hold the metadata: name the one of log.dirs that has " METADATA_DIR_NAME,
+                     directory);
+        return false;
+    }
+    return true;
+}
+
+/* With the lock. */
+static bool is_ready(const struct cli *cli, const char *directory, const struct meta_properties *meta)
+{
+    if (!metadata_was_alone(directory, meta->node_id)) {
+        cli_complain(cli, "%s belongs to a broker beside controllers already", directory);
+        return false;
+    }
+    if (!has_file(directory, CLEAN_SHUTDOWN_FILE)) {
+        cli_complain(cli, "%s: the last stop was not clean; start the broker alone and stop it again",
+                     directory);
+        return false;
+    }
+    return true;
+}
+
+/* ---- reading ---- */
+
+static bool open_promoted(struct promotion *promotion, const char *directory)
+{
+    char *text = NULL;
+    enum pst_status status = log_dir_open(&posix_files, directory, &promotion->dir, &text);
+
+    if (status == PST_BUSY)
+        cli_complain(promotion->cli, "%s: a broker runs there; stop it first", directory);
+    else if (status != PST_OK)
+        cli_complain(promotion->cli, "%s", text != NULL ? text : pst_status_text(status));
+    free(text);
+    return status == PST_OK && is_ready(promotion->cli, directory, log_dir_meta(promotion->dir));
+}
+
+static bool read_promoted(struct promotion *promotion, const char *directory)
+{
+    const struct meta_properties *meta = log_dir_meta(promotion->dir);
+    struct metadata_settings settings = {.clock = &real_clock,
+                                         .files = &posix_files,
+                                         .dir = directory,
+                                         .cluster_id = meta->cluster_id,
+                                         .node_id = meta->node_id};
+    char *text = NULL;
+    struct buf reason;
+    enum pst_status status = metadata_read(&settings, &promotion->image, &text);
+
+    buf_init(&reason, 1000);
+    if (status == PST_OK)
+        status = metadata_export(promotion->image, meta->node_id, &promotion->bootstrap, &reason);
+    else if (text != NULL)
+        buf_append_text(&reason, text);
+    if (status != PST_OK)
+        cli_complain(promotion->cli, "%s: %.*s", promotion->log,
+                     STR_FORMAT(reason.length > 0 ? buf_view(&reason) : str_of(pst_status_text(status))));
+    buf_free(&reason);
+    free(text);
+    return status == PST_OK;
+}
+
+/* ---- doing ---- */
+
+static bool write_promoted(const struct promotion *promotion)
+{
+    enum pst_status status = file_replace(&posix_files, promotion->file, buf_view(&promotion->bootstrap));
+
+    if (status != PST_OK) {
+        cli_complain(promotion->cli, "%s: %s", promotion->file, pst_status_text(status));
+        return false;
+    }
+    if (rename(promotion->log, promotion->kept) == 0) {
+        if (mkdir(promotion->log, MODE_DIR) == 0) /* without it a start alone would begin with nothing */
+            incarnation_forget(&posix_files, promotion->log);
+        return true;
+    }
+    cli_complain(promotion->cli, "%s cannot be moved to %s: %s; nothing was changed", promotion->log,
+                 promotion->kept, strerror(errno));
+    (void)unlink(promotion->file);
+    return false;
+}
+
+/* ---- telling ---- */
+
+static void tell_steps(const struct promotion *promotion, bool dry_run)
+{
+    const struct meta_properties *meta = log_dir_meta(promotion->dir);
+    const char *controllers = promotion->controllers != NULL ? promotion->controllers : "HOST:PORT,...";
+
+    cli_printf(stdout, "%s %s: %zu topics with %zu partitions, users, permissions, quotas and settings\n",
+               dry_run ? "would write" : "wrote", promotion->file, metadata_topic_count(promotion->image),
+               metadata_partition_total(promotion->image));
+    cli_printf(stdout, "%s %s to %s\n", dry_run ? "would move" : "moved", promotion->log, promotion->kept);
+    printf("\nThen:\n"
+           "1. On each controller, whose node.id must not be %d and whose metadata directory is empty:\n"
+           "     kafka-storage.sh format --cluster-id %s --config controller.properties\n"
+           "     cp " BOOTSTRAP_FILE
+           " METADATA_LOG_DIR/     (the same file on all, over the one that is there)\n"
+           "     kafka-server-start.sh controller.properties\n"
+           "2. Start this broker with the same node.id and log.dirs, and\n"
+           "     process.roles=broker\n"
+           "     controller.quorum.bootstrap.servers=%s\n"
+           "3. When it serves, let the cluster use what its controllers can:\n"
+           "     kafka-features.sh --bootstrap-controller HOST:PORT upgrade --feature metadata.version=LEVEL "
+           "--feature eligible.leader.replicas.version=1\n"
+           "   LEVEL is the highest that \"kafka-features.sh describe\" shows, at most %d. Leave the second "
+           "feature out before Kafka 4.0.\n"
+           "4. Start more brokers, and give topics more replicas with kafka-reassign-partitions.sh.\n"
+           "\n"
+           "Until step 2 the way back is: rm -r %s && mv %s %s\n",
+           meta->node_id, meta->cluster_id, controllers, METADATA_VERSION_MAX, promotion->log,
+           promotion->kept, promotion->log);
+}
+
+static void tell_json(const struct promotion *promotion, bool dry_run)
+{
+    const struct meta_properties *meta = log_dir_meta(promotion->dir);
+    struct buf *json = json_line_begin();
+
+    json_put_bool(json, "promoted", !dry_run);
+    json_put_text(json, "cluster", str_of(meta->cluster_id));
+    json_put_number(json, "broker", meta->node_id);
+    json_put_number(json, "topics", (int64_t)metadata_topic_count(promotion->image));
+    json_put_number(json, "partitions", (int64_t)metadata_partition_total(promotion->image));
+    json_put_text(json, "bootstrap", str_of(promotion->file));
+    json_put_text(json, "kept", str_of(promotion->kept));
+    json_line_end(stdout);
+}
+
+int promote_directory(const struct cli *cli, const char *directory, const char *controllers, bool dry_run)
+{
+    struct promotion promotion = {.cli = cli, .controllers = controllers};
+    char *path = realpath(directory, NULL);
+    int code = CLI_FAILED;
+    struct stat owner = {0};
+
+    if (path == NULL) {
+        cli_complain(cli, "%s: %s", directory, strerror(errno));
+        return CLI_FAILED;
+    }
+    ownership_find(path, &owner);
+    umask(umask(0) | 027); /* the bootstrap file holds the SCRAM credentials */
+    buf_init(&promotion.bootstrap, BOOTSTRAP_BYTES_MAX);
+    promotion.log = join_text(path, "/" METADATA_DIR_NAME);
+    promotion.kept = join_text(path, KEPT_SUFFIX);
+    promotion.file = join_text(path, "/" BOOTSTRAP_FILE);
+    if (promotion.log != NULL && promotion.kept != NULL && promotion.file != NULL && may_promote(cli, path) &&
+        open_promoted(&promotion, path) && read_promoted(&promotion, path) &&
+        (dry_run || write_promoted(&promotion))) {
+        if (cli->json)
+            tell_json(&promotion, dry_run);
+        else if (!cli->quiet)
+            tell_steps(&promotion, dry_run);
+        code = CLI_OK;
+    }
+    metadata_release(promotion.image);
+    log_dir_close(promotion.dir);
+    if (has_file(path, META_PROPERTIES_FILE) && !ownership_restore(cli, path, &owner))
+        code = CLI_FAILED;
+    buf_free(&promotion.bootstrap);
+    free(promotion.log);
+    free(promotion.kept);
+    free(promotion.file);
+    free(path);
+    return code;
+}

@@ -1,0 +1,83 @@
+/* penstock dump --verify: what one file alone cannot tell, and files only the daemon reads, as it reads them.
+ */
+#include "client/cli/offline/dump.h"
+
+#include "broker/log/files/checkpoint.h"
+#include "broker/log/files/epoch_cache.h"
+#include "broker/log/files/meta_properties.h"
+#include "broker/log/files/partition_metadata.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+FILE *verify_open_segment(const struct dump *dump)
+{
+    const char *dot = strrchr(dump->path, '.');
+    char path[4096];
+
+    if (!dump->verify || dot == NULL ||
+        snprintf(path, sizeof path, "%.*s.log", (int)(dot - dump->path), dump->path) >= (int)sizeof path)
+        return NULL;
+    return fopen(path, "rb");
+}
+
+void verify_place(struct dump *dump, FILE *log, int64_t entry_position, int64_t offset,
+                  int64_t batch_position)
+{
+    uint8_t header[RECORD_BATCH_HEADER_BYTES];
+    struct record_batch_info info;
+
+    if (log == NULL)
+        return;
+    if (fseeko(log, batch_position, SEEK_SET) != 0 || fread(header, 1, sizeof header, log) < sizeof header ||
+        record_batch_read_header(header, sizeof header, &info) != PST_OK)
+        dump_problem(dump, entry_position, "offset %lld: the segment has no batch at byte %lld",
+                     (long long)offset, (long long)batch_position);
+    else if (info.base_offset > offset) /* an entry names the last offset of what was appended there */
+        dump_problem(dump, entry_position, "offset %lld: the batch at byte %lld begins at offset %lld",
+                     (long long)offset, (long long)batch_position, (long long)info.base_offset);
+}
+
+/* NULL: the daemon can read it, or does not know such a file. */
+static const char *fault_of(const char *name, struct str text)
+{
+    struct offset_checkpoint *checkpoint = NULL;
+    struct meta_properties properties;
+    struct epoch_cache *epochs;
+    struct uuid topic_id;
+    const char *reason = "out of memory";
+    enum pst_status status = PST_OK;
+
+    if (strcmp(name, PARTITION_METADATA_FILE) == 0) {
+        status = partition_metadata_parse(text, &topic_id, &reason);
+    } else if (strcmp(name, META_PROPERTIES_FILE) == 0) {
+        status = meta_properties_parse(text, &properties, &reason);
+    } else if (strcmp(name, EPOCH_CACHE_FILE) == 0) {
+        epochs = epoch_cache_new();
+        status = epochs == NULL ? PST_NOMEM : epoch_cache_parse(epochs, text, &reason);
+        epoch_cache_free(epochs);
+    } else {
+        status = offset_checkpoint_parse(text, &checkpoint, &reason);
+        offset_checkpoint_free(checkpoint);
+    }
+    return status == PST_OK ? NULL : reason;
+}
+
+bool verify_text(struct dump *dump, FILE *file)
+{
+    const char *slash = strrchr(dump->path, '/');
+    const char *fault;
+    struct buf text;
+    uint8_t *to;
+    size_t got;
+
+    buf_init(&text, (size_t)1 << 30);
+    while ((to = buf_reserve(&text, 65536)) != NULL && (got = fread(to, 1, 65536, file)) > 0)
+        text.length += got;
+    fault = fault_of(slash == NULL ? dump->path : slash + 1, buf_view(&text));
+    if (fault != NULL)
+        dump_problem(dump, 0, "%s", fault);
+    buf_free(&text);
+    return true;
+}

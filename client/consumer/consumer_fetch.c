@@ -1,0 +1,543 @@
+/* The side of the consumer that fetches: the reactor's thread only. */
+#include "client/consumer/consumer.h"
+
+#include "client/consumer/enrolment.h"
+#include "msg/fetch.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+#include <stdlib.h>
+
+#define ANSWER_ARENA_BYTES (256u * 1024u * 1024u)
+#define PARTS_PER_REQUEST  10000u
+#define BESIDE_FULL_WAIT_MS                                                                                  \
+    10 /* a fetch that leaves out full partitions must not wait long for the others                          \
+        */
+
+struct fetching {
+    struct exchange exchange;
+    struct pst_consumer *consumer;
+    struct fetch_channel *channel;
+    struct node *node;
+    struct parts parts;
+    bool beside_full;
+};
+
+/* ---- the request ---- */
+
+static bool all_parts_have_ids(const struct parts *parts)
+{
+    for (size_t i = 0; i < parts->count; i++)
+        if (uuid_is_zero(&parts->items[i].cursor->topic->id))
+            return false;
+    return true;
+}
+
+static void fill_fetch(struct fetching *fetching, struct fetch_request *request,
+                       struct fetch_request_partition *partitions, int16_t version)
+{
+    for (size_t i = 0; i < fetching->parts.count; i++) {
+        const struct part *part = &fetching->parts.items[i];
+        struct fetch_request_topic *topic;
+
+        if (parts_is_new_topic(&fetching->parts, i)) {
+            topic = &request->topics[request->topics_count++];
+            message_init(&fetch_request_topic_schema, topic);
+            if (version >= 13)
+                topic->topic_id = part->cursor->topic->id;
+            else
+                topic->topic = str_of(part->cursor->topic->name);
+            topic->partitions = &partitions[i];
+        }
+        topic = &request->topics[request->topics_count - 1];
+        topic->partitions_count++;
+        message_init(&fetch_request_partition_schema, &partitions[i]);
+        partitions[i].partition = part->cursor->partition;
+        partitions[i].fetch_offset = part->offset;
+        partitions[i].partition_max_bytes =
+            (int32_t)client_option(fetching->consumer->client, OPTION_PARTITION_BYTES);
+        if (version >= 9)
+            partitions[i].current_leader_epoch = part->epoch;
+    }
+}
+
+static enum pst_status encode_fetch(struct exchange *exchange, int16_t version, struct buf *out)
+{
+    struct fetching *fetching = CONTAINER_OF(exchange, struct fetching, exchange);
+    struct pst_consumer *consumer = fetching->consumer;
+    size_t count = fetching->parts.count;
+    struct fetch_request_partition *partitions = calloc(count + 1, sizeof *partitions);
+    int64_t wait_ms = client_option(consumer->client, OPTION_FETCH_WAIT);
+    struct fetch_request request;
+    enum pst_status status = PST_NOMEM;
+
+    message_init(&fetch_request_schema, &request);
+    request.topics = calloc(count + 1, sizeof *request.topics);
+    if (fetching->beside_full && wait_ms > BESIDE_FULL_WAIT_MS)
+        wait_ms = BESIDE_FULL_WAIT_MS;
+    request.max_wait_ms = (int32_t)wait_ms;
+    request.min_bytes = (int32_t)client_option(consumer->client, OPTION_FETCH_MIN_BYTES);
+    request.max_bytes = (int32_t)client_option(consumer->client, OPTION_FETCH_MAX_BYTES);
+    request.isolation_level = (int8_t)client_option(consumer->client, OPTION_ISOLATION);
+    if (version >= 11)
+        request.rack_id = str_of(consumer->client->config->text[OPTION_CLIENT_RACK]);
+    if (partitions != NULL && request.topics != NULL) {
+        fill_fetch(fetching, &request, partitions, version);
+        status = message_encode(&fetch_request_schema, version, &request, out);
+    }
+    free(request.topics);
+    free(partitions);
+    return status;
+}
+
+static int compare_aborted(const void *a, const void *b)
+{
+    const struct aborted *left = a, *right = b;
+
+    return (left->first_offset > right->first_offset) - (left->first_offset < right->first_offset);
+}
+
+static bool copy_aborted(struct chunk *chunk, const struct fetch_response_partition_data *data)
+{
+    size_t count = data->aborted_transactions_count < 0 ? 0 : (size_t)data->aborted_transactions_count;
+
+    if (count == 0)
+        return true;
+    chunk->aborted = calloc(count, sizeof *chunk->aborted);
+    chunk->open_aborts = calloc(count, sizeof *chunk->open_aborts);
+    if (chunk->aborted == NULL || chunk->open_aborts == NULL)
+        return false;
+    for (size_t i = 0; i < count; i++)
+        chunk->aborted[i] = (struct aborted){data->aborted_transactions[i].producer_id,
+                                             data->aborted_transactions[i].first_offset};
+    chunk->aborted_count = count;
+    qsort(chunk->aborted, count, sizeof *chunk->aborted, compare_aborted);
+    return true;
+}
+
+/* Finds the end of the complete batches, the offset after them and the last one's epoch: an answer may end in
+ * the middle of a batch. */
+static size_t measure_batches(const struct wire_records *records, int64_t *next_offset, int32_t *epoch)
+{
+    size_t length = 0;
+
+    while (length < records->length) {
+        struct record_batch_info info;
+        uint32_t size;
+
+        if (record_batch_size(records->at + length, records->length - length, &size) != PST_OK ||
+            size > records->length - length)
+            break;
+        if (record_batch_read_header(records->at + length, size, &info) == PST_OK) {
+            *next_offset = info.last_offset + 1;
+            *epoch = info.leader_epoch;
+        }
+        length += size;
+    }
+    return length;
+}
+
+/* With the lock.  PST_ERR_NO_MEMORY: nothing kept. */
+static pst_err_t keep_records(struct pst_consumer *consumer, struct part *part, struct frame_ref *frame,
+                              const struct fetch_response_partition_data *data)
+{
+    struct cursor *cursor = part->cursor;
+    int64_t next_offset = part->offset;
+    int32_t epoch = cursor->fetch_epoch;
+    size_t length = data->records.at == NULL ? 0 : measure_batches(&data->records, &next_offset, &epoch);
+    struct chunk *chunk;
+
+    if (length == 0)
+        return data->records.length == 0 ? PST_ERR_NONE : PST_ERR_CORRUPT;
+    chunk = calloc(1, sizeof *chunk);
+    if (chunk == NULL)
+        return PST_ERR_NO_MEMORY;
+    if (!copy_aborted(chunk, data)) {
+        free(chunk->aborted);
+        free(chunk->open_aborts);
+        free(chunk);
+        return PST_ERR_NO_MEMORY;
+    }
+    cursor->references++;
+    chunk->cursor = cursor;
+    chunk->generation = part->generation;
+    chunk->offset = part->offset;
+    chunk->frame = frame_ref_share(frame);
+    chunk->at = data->records.at;
+    chunk->end = data->records.at + length;
+    chunk->charged_bytes = length;
+    cursor->queued_bytes += length;
+    consumer->queued_bytes += length;
+    cursor->fetch_offset = next_offset > part->offset ? next_offset : part->offset;
+    cursor->fetch_epoch = epoch;
+    list_push_back(&consumer->chunks, &chunk->link);
+    /* what an answer had no room for comes first next time (KIP-74) */
+    list_remove(&cursor->link);
+    list_push_back(&consumer->cursors, &cursor->link);
+    return PST_ERR_NONE;
+}
+
+/* With the lock. */
+static void tell_end(struct pst_consumer *consumer, struct cursor *cursor)
+{
+    int64_t end = client_option(consumer->client, OPTION_ISOLATION) == 1 && cursor->stable >= 0
+                      ? cursor->stable
+                      : cursor->high;
+
+    if (!client_option(consumer->client, OPTION_PARTITION_EOF) || cursor->fetch_offset < end ||
+        cursor->end_told >= end)
+        return;
+    cursor->end_told = end;
+    consumer_tell(consumer, cursor, PST_ERR_PARTITION_EOF, cursor->fetch_offset, NULL);
+}
+
+/* With the lock. */
+static void part_failed(struct pst_consumer *consumer, struct part *part, pst_err_t code)
+{
+    struct cursor *cursor = part->cursor;
+
+    if (part_is_current(part) && cursor->state == CURSOR_FETCHING) {
+        bool was_replica = cursor->replica >= 0;
+
+        cursor->state = CURSOR_FETCH;
+        cursor->replica = -1; /* whatever it was, the leader knows better */
+        if (code == KAFKA_OFFSET_OUT_OF_RANGE && was_replica) {
+            cursor_back_off(consumer, cursor);
+        } else if (code == KAFKA_OFFSET_OUT_OF_RANGE) {
+            cursor_reset(consumer, cursor, code);
+        } else if (cursor_trouble_passes(code) || code == PST_ERR_NO_MEMORY) {
+            cursor_ask_again(consumer, cursor, code);
+        } else {
+            cursor_stop(consumer, cursor, code, part->offset, NULL);
+        }
+    }
+    part_done(part);
+}
+
+/* With the lock. */
+static void part_fetched(struct pst_consumer *consumer, struct part *part, struct frame_ref *frame,
+                         const struct fetch_response_partition_data *data)
+{
+    struct cursor *cursor = part->cursor;
+    pst_err_t code = data->error_code;
+
+    if (!part_is_current(part) || cursor->state != CURSOR_FETCHING) {
+        part_done(part);
+        return;
+    }
+    if (code == PST_ERR_NONE)
+        code = keep_records(consumer, part, frame, data);
+    if (code != PST_ERR_NONE) {
+        part_failed(consumer, part, code);
+        return;
+    }
+    cursor->state = CURSOR_FETCH;
+    cursor->failures = 0;
+    cursor->checked_epoch = part->epoch;
+    cursor->high = data->high_watermark;
+    cursor->stable = data->last_stable_offset;
+    cursor->low = data->log_start_offset;
+    if (data->preferred_read_replica >= 0) { /* nothing was fetched */
+        cursor->replica = data->preferred_read_replica;
+        cursor->replica_until_us =
+            client_now_us(consumer->client) + client_option(consumer->client, OPTION_METADATA_AGE) * 1000;
+    } else {
+        tell_end(consumer, cursor);
+    }
+    part_done(part);
+}
+
+static void take_fetch_answer(struct fetching *fetching, const struct fetch_response *response,
+                              int16_t version, struct frame_ref *frame)
+{
+    struct pst_consumer *consumer = fetching->consumer;
+    struct cluster *cluster = &consumer->client->cluster;
+    size_t hint = 0;
+
+    for (int32_t i = 0; i < response->responses_count; i++) {
+        const struct fetch_response_fetchable_topic_response *topic = &response->responses[i];
+
+        for (int32_t k = 0; k < topic->partitions_count; k++) {
+            const struct fetch_response_partition_data *data = &topic->partitions[k];
+            struct part *part = parts_find(&fetching->parts, &hint, topic->topic,
+                                           version >= 13 ? &topic->topic_id : NULL, data->partition_index);
+
+            if (part == NULL)
+                continue;
+            if (data->current_leader.leader_id >= 0)
+                cluster_learn_leader(cluster, part->cursor->topic, data->partition_index,
+                                     data->current_leader.leader_id, data->current_leader.leader_epoch);
+            part_fetched(consumer, part, frame, data);
+        }
+    }
+}
+
+static void fetch_done(struct exchange *exchange, const struct answer *answer)
+{
+    struct fetching *fetching = CONTAINER_OF(exchange, struct fetching, exchange);
+    struct pst_consumer *consumer = fetching->consumer;
+    struct arena *arena = arena_new(ANSWER_ARENA_BYTES);
+    struct wire_reader reader = answer->reader;
+    struct fetch_response response;
+    pst_err_t code = error_is_refusal(answer->code) ? PST_ERR_TRANSPORT : answer->code;
+
+    if (code == PST_ERR_NONE && (arena == NULL || message_decode(&fetch_response_schema, answer->version,
+                                                                 &reader, arena, &response) != PST_OK))
+        code = PST_ERR_BAD_RESPONSE;
+    if (code == PST_ERR_NONE)
+        code = response.error_code;
+    pthread_mutex_lock(&consumer->lock);
+    if (code == PST_ERR_NONE)
+        take_fetch_answer(fetching, &response, answer->version, answer->frame);
+    for (size_t i = 0; i < fetching->parts.count; i++)
+        if (fetching->parts.items[i].cursor != NULL)
+            part_failed(consumer, &fetching->parts.items[i], code == PST_ERR_NONE ? PST_ERR_TRANSPORT : code);
+    consumer_notify(consumer);
+    pthread_mutex_unlock(&consumer->lock);
+    arena_free(arena);
+}
+
+static void fetch_release(struct exchange *exchange)
+{
+    struct fetching *fetching = CONTAINER_OF(exchange, struct fetching, exchange);
+    struct pst_consumer *consumer = fetching->consumer;
+
+    for (size_t i = 0; i < consumer->channel_count; i++)
+        if (consumer->channels[i].node == fetching->node)
+            consumer->channels[i].busy = false;
+    parts_free(consumer, &fetching->parts);
+    free(fetching);
+    consumer_pump(consumer);
+}
+
+static struct fetch_channel *find_channel(struct pst_consumer *consumer, struct node *node)
+{
+    struct fetch_channel *channels;
+    struct channel *channel;
+
+    for (size_t i = 0; i < consumer->channel_count; i++)
+        if (consumer->channels[i].node == node)
+            return &consumer->channels[i];
+    channels = realloc(consumer->channels, (consumer->channel_count + 1) * sizeof *channels);
+    if (channels == NULL)
+        return NULL;
+    consumer->channels = channels;
+    channel = channel_new(&consumer->client->cluster.env, node->host, node->port);
+    if (channel == NULL)
+        return NULL;
+    channels[consumer->channel_count] = (struct fetch_channel){node, channel, false};
+    return &channels[consumer->channel_count++];
+}
+
+static bool has_fetch_room(struct pst_consumer *consumer, const struct cursor *cursor)
+{
+    return cursor->queued_bytes <= (size_t)client_option(consumer->client, OPTION_PARTITION_BYTES) &&
+           consumer->queued_bytes <= (size_t)client_option(consumer->client, OPTION_FETCH_MAX_BYTES);
+}
+
+/* With the lock.  Where to fetch from; NULL: there is no leader. */
+static struct node *fetch_source_of(struct cluster *cluster, struct cursor *cursor, int64_t now_us,
+                                    int32_t *ret_epoch)
+{
+    struct node *leader = cluster_leader(cluster, cursor->topic, cursor->partition, ret_epoch);
+    struct node *replica = NULL;
+
+    if (cursor->replica >= 0 && now_us < cursor->replica_until_us)
+        replica = cluster_node(cluster, cursor->replica);
+    else
+        cursor->replica = -1; /* the leader may choose anew */
+    return leader != NULL && replica != NULL ? replica : leader;
+}
+
+/* With the lock.  One request for one idle node with every partition of it that has room. */
+static struct fetching *collect_fetch(struct pst_consumer *consumer, int64_t now_us)
+{
+    struct cluster *cluster = &consumer->client->cluster;
+    struct fetching *fetching = NULL;
+    bool full = false;
+
+    LIST_FOR_EACH (link, &consumer->cursors) {
+        struct cursor *cursor = CONTAINER_OF(link, struct cursor, link);
+        struct fetch_channel *channel;
+        struct node *node;
+        int32_t epoch = -1;
+
+        if (cursor->state != CURSOR_FETCH || cursor->paused || cursor->retry_at_us > now_us)
+            continue;
+        node = fetch_source_of(cluster, cursor, now_us, &epoch);
+        if (node == NULL || (fetching != NULL && fetching->node != node))
+            continue;
+        channel = find_channel(consumer, node);
+        if (channel == NULL || channel->busy)
+            continue;
+        if (!has_fetch_room(consumer, cursor)) {
+            full = true;
+            consumer->throttled = true;
+            continue;
+        }
+        if (fetching == NULL) {
+            fetching = calloc(1, sizeof *fetching);
+            if (fetching == NULL)
+                return NULL;
+            fetching->consumer = consumer;
+            fetching->node = node;
+        }
+        if (fetching->parts.count == PARTS_PER_REQUEST ||
+            !parts_add(&fetching->parts, cursor, cursor->fetch_offset, epoch))
+            break;
+        cursor->state = CURSOR_FETCHING;
+    }
+    if (fetching != NULL)
+        fetching->beside_full = full;
+    return fetching;
+}
+
+static void send_fetches(struct pst_consumer *consumer)
+{
+    for (;;) {
+        struct fetch_channel *channel;
+        struct fetching *fetching;
+
+        pthread_mutex_lock(&consumer->lock);
+        fetching = collect_fetch(consumer, client_now_us(consumer->client));
+        pthread_mutex_unlock(&consumer->lock);
+        if (fetching == NULL)
+            return;
+        channel = find_channel(consumer, fetching->node);
+        channel->busy = true;
+        channel_move(channel->channel, fetching->node->host, fetching->node->port);
+        fetching->exchange =
+            (struct exchange){.api_key = API_FETCH,
+                              .version_min = 4,
+                              .version_max = all_parts_have_ids(&fetching->parts) ? 17 : 12,
+                              .deadline_us = client_now_us(consumer->client) +
+                                             (client_option(consumer->client, OPTION_REQUEST_TIMEOUT) +
+                                              client_option(consumer->client, OPTION_FETCH_WAIT)) *
+                                                 1000,
+                              .encode = encode_fetch,
+                              .done = fetch_done,
+                              .release = fetch_release};
+        channel_submit(channel->channel, &fetching->exchange);
+    }
+}
+
+/* ---- the round ---- */
+
+/* Whether the topic has no such partition.  A group's coordinator may know a new one before we do, and the
+ * next metadata answer may be older than that: the second one decides. */
+static bool is_missing(struct cursor *cursor)
+{
+    const struct topic *topic = cursor->topic;
+
+    if (!topic->known || topic->error != 0 || cursor->partition < topic->partition_count)
+        return false;
+    if (cursor->missing_since == 0)
+        cursor->missing_since = topic->answers;
+    return topic->answers - cursor->missing_since >= 2;
+}
+
+/* With the lock.  After an unclean election the new leader's log may differ from what was read. */
+static void check_leaders(struct pst_consumer *consumer)
+{
+    LIST_FOR_EACH (link, &consumer->cursors) {
+        struct cursor *cursor = CONTAINER_OF(link, struct cursor, link);
+        int32_t epoch = -1;
+
+        if (cursor->state == CURSOR_FETCH && cursor->fetch_epoch >= 0 &&
+            cluster_leader(&consumer->client->cluster, cursor->topic, cursor->partition, &epoch) != NULL &&
+            epoch >= 0 && epoch != cursor->checked_epoch)
+            cursor->state = CURSOR_CHECK;
+    }
+}
+
+/* With the lock.  The error to report for a partition without a leader; PST_ERR_NONE: none (yet). */
+static pst_err_t reason_to_tell(const struct pst_consumer *consumer, struct cursor *cursor)
+{
+    const struct topic *topic = cursor->topic;
+
+    if (topic->answers > 0 && topic->error != 0 && topic->error != KAFKA_LEADER_NOT_AVAILABLE)
+        /* a group that has lost a topic takes it from its members */
+        return topic->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION && consumer->enrolment != NULL &&
+                       consumer->enrolment->membership.wanted
+                   ? PST_ERR_NONE
+                   : topic->error;
+    return is_missing(cursor) ? PST_ERR_UNKNOWN_PARTITION : PST_ERR_NONE;
+}
+
+/* With the lock.  When to look again; *unsought: there are partitions without a leader that the cluster does
+ * not look for yet. */
+static int64_t survey(struct pst_consumer *consumer, int64_t now_us, bool *unsought)
+{
+    struct cluster *cluster = &consumer->client->cluster;
+    int64_t next_us = INT64_MAX;
+
+    LIST_FOR_EACH (link, &consumer->cursors) {
+        struct cursor *cursor = CONTAINER_OF(link, struct cursor, link);
+        pst_err_t reason;
+
+        if (cursor->state != CURSOR_RESOLVE && cursor->state != CURSOR_CHECK && cursor->state != CURSOR_FETCH)
+            continue;
+        if (cursor->retry_at_us > now_us && cursor->retry_at_us < next_us)
+            next_us = cursor->retry_at_us;
+        if (cluster_leader(cluster, cursor->topic, cursor->partition, NULL) != NULL)
+            continue;
+        *unsought |= !cluster_seeks_leader(cursor->topic, cursor->partition);
+        reason = reason_to_tell(consumer, cursor);
+        if (reason != PST_ERR_NONE && !cursor->unknown_told) {
+            cursor->unknown_told = true;
+            consumer_tell(consumer, cursor, reason, -1, NULL);
+        }
+    }
+    return next_us;
+}
+
+static void pump_consumer_once(struct pst_consumer *consumer)
+{
+    bool unsought = false;
+    int64_t next_us;
+
+    pthread_mutex_lock(&consumer->lock);
+    check_leaders(consumer);
+    pthread_mutex_unlock(&consumer->lock);
+    consumer_ask_offsets(consumer);
+    send_fetches(consumer);
+    pthread_mutex_lock(&consumer->lock);
+    next_us = survey(consumer, client_now_us(consumer->client), &unsought);
+    consumer_notify(consumer);
+    pthread_mutex_unlock(&consumer->lock);
+    if (unsought)
+        cluster_refresh(&consumer->client->cluster);
+    if (next_us == INT64_MAX)
+        reactor_disarm(&consumer->client->reactor, &consumer->timer);
+    else
+        reactor_arm(&consumer->client->reactor, &consumer->timer, next_us);
+}
+
+void consumer_pump(struct pst_consumer *consumer)
+{
+    if (consumer->pumping || consumer->closing) {
+        consumer->pump_again = true;
+        return;
+    }
+    consumer->pumping = true;
+    do {
+        consumer->pump_again = false;
+        pump_consumer_once(consumer);
+    } while (consumer->pump_again && !consumer->closing);
+    consumer->pumping = false;
+}
+
+void consumer_detach(void *arg)
+{
+    struct pst_consumer *consumer = arg;
+
+    consumer->closing = true;
+    list_remove(&consumer->listener.link);
+    reactor_disarm(&consumer->client->reactor, &consumer->timer);
+    consumer_forget_inquiries(consumer);
+    for (size_t i = 0; i < consumer->channel_count; i++)
+        channel_free(consumer->channels[i].channel);
+    free(consumer->channels);
+    consumer->channels = NULL;
+    consumer->channel_count = 0;
+}

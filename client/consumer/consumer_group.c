@@ -1,0 +1,593 @@
+/* The group as the application's thread meets it: subscribing, changes of the assignment, commits, leaving.
+ */
+#include "client/consumer/consumer.h"
+#include "client/consumer/enrolment.h"
+#include "client/core/call.h"
+#include "client/core/monotonic_cond.h"
+#include "client/core/result.h"
+#include "protocol/error_codes.h"
+
+#include <stdlib.h>
+
+static pst_err_t check_group(const struct pst_consumer *consumer, struct pst_error *error)
+{
+    if (consumer == NULL)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "consumer must be given");
+    if (consumer->enrolment == NULL)
+        return error_set(error, PST_ERR_INVALID_CONFIG, "group.id is not set");
+    if (consumer->closed)
+        return error_set(error, PST_ERR_CLOSED, "the consumer is closed");
+    return client_check(consumer->client, error);
+}
+
+void consumer_tell_news(struct pst_consumer *consumer)
+{
+    consumer->has_news = true;
+    consumer_notify(consumer);
+}
+
+void consumer_enter_poll(struct pst_consumer *consumer)
+{
+    if (consumer->enrolment == NULL)
+        return;
+    atomic_store(&consumer->polled_us, INT64_MAX);
+    if (atomic_load(&consumer->is_absent))
+        consumer_wake(consumer);
+}
+
+void consumer_leave_poll(struct pst_consumer *consumer)
+{
+    if (consumer->enrolment != NULL)
+        atomic_store(&consumer->polled_us, client_now_us(consumer->client));
+}
+
+/* ---- what is assigned ---- */
+
+/* False: out of memory. */
+static bool list_assigned(struct pst_consumer *consumer, struct partition_list *ret)
+{
+    bool listed = true;
+
+    pthread_mutex_lock(&consumer->lock);
+    LIST_FOR_EACH (link, &consumer->cursors) {
+        const struct cursor *cursor = CONTAINER_OF(link, struct cursor, link);
+
+        listed = listed && partition_list_add(ret, cursor->topic->name, cursor->partition);
+    }
+    pthread_mutex_unlock(&consumer->lock);
+    partition_list_sort(ret);
+    return listed;
+}
+
+static void remove_partitions(struct pst_consumer *consumer, const struct partition_list *gone)
+{
+    pthread_mutex_lock(&consumer->lock);
+    LIST_FOR_EACH (link, &consumer->cursors) {
+        struct cursor *cursor = CONTAINER_OF(link, struct cursor, link);
+
+        if (!partition_list_has(gone, cursor->topic->name, cursor->partition))
+            continue;
+        list_remove(&cursor->link);
+        cursor->assigned = false;
+        cursor_drop(cursor);
+    }
+    pthread_mutex_unlock(&consumer->lock);
+}
+
+static void add_fresh_partitions(struct pst_consumer *consumer, const struct partition_list *fresh)
+{
+    for (size_t i = 0; i < fresh->count; i++) {
+        struct cursor *cursor = cursor_new(consumer, fresh->items[i].topic, fresh->items[i].partition);
+
+        if (cursor == NULL)
+            continue; /* the group believes we read it: the next rebalance puts it right */
+        pthread_mutex_lock(&consumer->lock);
+        list_push_back(&consumer->cursors, &cursor->link);
+        cursor_move(consumer, cursor, PST_OFFSET_STORED);
+        pthread_mutex_unlock(&consumer->lock);
+    }
+}
+
+pst_err_t pst_consumer_assignment(struct pst_consumer *consumer, const struct pst_partitions **ret,
+                                  struct pst_error *error)
+{
+    struct partition_list list = {0};
+    struct pst_partition_name *copies = NULL;
+    struct pst_partitions *result = NULL;
+    struct arena *arena;
+    pst_err_t code;
+
+    if (consumer == NULL || ret == NULL)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "consumer and ret must be given");
+    code = client_check(consumer->client, error);
+    if (code != PST_ERR_NONE)
+        return code;
+    if (list_assigned(consumer, &list))
+        result = result_new(sizeof *result, &arena);
+    if (result != NULL)
+        copies = arena_array(arena, list.count, sizeof *copies);
+    for (size_t i = 0; copies != NULL && i < list.count; i++)
+        copies[i] = (struct pst_partition_name){arena_str_dup(arena, str_of(list.items[i].topic)),
+                                                list.items[i].partition};
+    if (copies == NULL) {
+        partition_list_free(&list);
+        pst_result_free(result);
+        return error_set_code(error, PST_ERR_NO_MEMORY);
+    }
+    *result = (struct pst_partitions){copies, list.count};
+    partition_list_free(&list);
+    *ret = result;
+    return PST_ERR_NONE;
+}
+
+/* ---- commits ---- */
+
+/* With both locks.  The cursor's topic was deleted.  Its position means nothing in a new topic of that name.
+ */
+static bool is_of_old_topic(const struct cursor *cursor)
+{
+    return cursor->topic->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
+           (!uuid_is_zero(&cursor->topic_id) && !uuid_equal(&cursor->topic_id, &cursor->topic->id));
+}
+
+/* The positions of everything assigned, as commits; NULL: out of memory. */
+static struct pst_commit *list_positions(struct pst_consumer *consumer, size_t *ret_count)
+{
+    struct cluster *cluster = &consumer->client->cluster;
+    struct pst_commit *commits = NULL;
+    size_t count = 1;
+
+    pthread_mutex_lock(&consumer->lock);
+    LIST_FOR_EACH (link, &consumer->cursors)
+        count++;
+    commits = calloc(count, sizeof *commits);
+    count = 0;
+    pthread_mutex_lock(&cluster->lock);
+    LIST_FOR_EACH (link, &consumer->cursors) {
+        const struct cursor *cursor = CONTAINER_OF(link, struct cursor, link);
+
+        if (commits != NULL && cursor->position != NO_OFFSET && !is_of_old_topic(cursor))
+            commits[count++] = (struct pst_commit){.topic = cursor->topic->name,
+                                                   .partition = cursor->partition,
+                                                   .offset = cursor->position,
+                                                   .leader_epoch = cursor->position_epoch};
+    }
+    pthread_mutex_unlock(&cluster->lock);
+    pthread_mutex_unlock(&consumer->lock);
+    *ret_count = count;
+    return commits;
+}
+
+struct commit_start {
+    struct enrolment *enrolment;
+    struct committing *committing;
+};
+
+static void start_commit(void *arg)
+{
+    struct commit_start *start = arg;
+
+    start->committing->losses = start->enrolment->membership.losses;
+    list_push_back(&start->enrolment->commits, &start->committing->link);
+    enrolment_pump(start->enrolment);
+}
+
+static void begin_commit(struct pst_consumer *consumer, struct committing *committing, int64_t deadline_us)
+{
+    struct commit_start start = {consumer->enrolment, committing};
+
+    committing->deadline_us = deadline_us;
+    reactor_run(&consumer->client->reactor, start_commit, &start);
+}
+
+/* The consumer's own positions have exact epochs; commits from the application may not. */
+static void check_epochs(struct pst_consumer *consumer, struct committing *committing, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        committing->commits[i].leader_epoch =
+            cluster_commit_epoch(&consumer->client->cluster, &committing->commits[i]);
+}
+
+/* The reactor keeps the deadline. */
+static pst_err_t commit_and_wait(struct pst_consumer *consumer, struct pst_commit *commits, size_t count,
+                                 bool are_positions, int64_t deadline_us)
+{
+    struct committing *committing = committing_new(commits, count);
+    pst_err_t code;
+
+    if (committing == NULL)
+        return PST_ERR_NO_MEMORY;
+    if (!are_positions)
+        check_epochs(consumer, committing, count);
+    committing->waited_for = true;
+    begin_commit(consumer, committing, deadline_us);
+    pthread_mutex_lock(&consumer->lock);
+    while (!committing->settled)
+        pthread_cond_wait(&consumer->arrived, &consumer->lock);
+    pthread_mutex_unlock(&consumer->lock);
+    for (size_t i = 0; i < count; i++)
+        commits[i].outcome = committing->commits[i].outcome;
+    code = committing->code;
+    committing_free(committing);
+    return code;
+}
+
+static pst_err_t check_commits(const struct pst_commit *commits, size_t count, struct pst_error *error)
+{
+    for (size_t i = 0; i < count; i++)
+        if (commits[i].topic == NULL || commits[i].partition < 0 || commits[i].offset < 0)
+            return error_set(error, PST_ERR_INVALID_ARGUMENT, "commit %zu is not valid", i);
+    return PST_ERR_NONE;
+}
+
+pst_err_t pst_consumer_commit(struct pst_consumer *consumer, struct pst_commit *commits, size_t count,
+                              int64_t timeout_ms, struct pst_error *error)
+{
+    struct pst_commit *positions = NULL;
+    pst_err_t code = check_group(consumer, error);
+
+    if (code == PST_ERR_NONE && commits == NULL) {
+        positions = list_positions(consumer, &count);
+        if (positions == NULL)
+            return error_set_code(error, PST_ERR_NO_MEMORY);
+        commits = positions;
+    } else if (code == PST_ERR_NONE) {
+        code = check_commits(commits, count, error);
+    }
+    if (code == PST_ERR_NONE && count > 0) {
+        code = commit_and_wait(consumer, commits, count, positions != NULL,
+                               call_deadline_us(consumer->client, timeout_ms));
+        for (size_t i = 0; i < count && code != PST_ERR_NONE; i++)
+            if (commits[i].outcome.code == code) {
+                error_set(error, code, "%.100s-%d: %.100s", commits[i].topic, commits[i].partition,
+                          commits[i].outcome.text);
+                break;
+            }
+    }
+    free(positions);
+    return code;
+}
+
+pst_err_t pst_consumer_commit_async(struct pst_consumer *consumer, const struct pst_commit *commits,
+                                    size_t count, pst_commit_fn on_commit, void *arg, struct pst_error *error)
+{
+    struct pst_commit *positions = NULL;
+    struct committing *committing;
+    pst_err_t code = check_group(consumer, error);
+
+    if (code == PST_ERR_NONE && commits != NULL)
+        code = check_commits(commits, count, error);
+    if (code != PST_ERR_NONE)
+        return code;
+    if (commits == NULL)
+        positions = list_positions(consumer, &count);
+    committing = commits == NULL && positions == NULL
+                     ? NULL
+                     : committing_new(commits != NULL ? commits : positions, count);
+    free(positions);
+    if (committing == NULL)
+        return error_set_code(error, PST_ERR_NO_MEMORY);
+    if (commits != NULL)
+        check_epochs(consumer, committing, count);
+    committing->once = true;
+    committing->on_commit = on_commit;
+    committing->arg = arg;
+    begin_commit(consumer, committing,
+                 client_now_us(consumer->client) +
+                     client_option(consumer->client, OPTION_REQUEST_TIMEOUT) * 1000);
+    return PST_ERR_NONE;
+}
+
+void consumer_plan_commit(struct pst_consumer *consumer)
+{
+    bool commits = consumer->enrolment != NULL && client_option(consumer->client, OPTION_AUTO_COMMIT) != 0;
+
+    consumer->auto_commit_at_us =
+        commits ? client_now_us(consumer->client) +
+                      client_option(consumer->client, OPTION_AUTO_COMMIT_INTERVAL) * 1000
+                : INT64_MAX;
+}
+
+/* Before partitions are given up. */
+static void commit_before_loss(struct pst_consumer *consumer, int64_t timeout_ms)
+{
+    if (consumer->enrolment != NULL && client_option(consumer->client, OPTION_AUTO_COMMIT) != 0)
+        pst_consumer_commit(consumer, NULL, 0, timeout_ms, NULL); /* if it fails, records are read twice */
+}
+
+/* ---- changes of the assignment ---- */
+
+static void call_rebalance(struct pst_consumer *consumer, enum pst_rebalance event,
+                           const struct partition_list *list)
+{
+    if (consumer->on_rebalance == NULL)
+        return;
+    consumer->in_callback = true;
+    consumer->on_rebalance(consumer, event, list->items, list->count, consumer->on_rebalance_arg);
+    consumer->in_callback = false;
+}
+
+struct change_end {
+    struct enrolment *enrolment;
+    uint64_t number;
+};
+
+static void end_change(void *arg)
+{
+    struct change_end *end = arg;
+
+    membership_change_done(&end->enrolment->membership, end->number, client_now_us(end->enrolment->client));
+    enrolment_pump(end->enrolment);
+}
+
+/* From now on the application has the partitions in `owned`. */
+static void carry_out(struct pst_consumer *consumer, enum membership_change change,
+                      const struct partition_list *owned)
+{
+    struct partition_list assigned = {0}, gone = {0}, fresh = {0};
+
+    if (list_assigned(consumer, &assigned) && partition_list_add_rest(&gone, &assigned, owned) &&
+        partition_list_add_rest(&fresh, owned, &assigned)) {
+        if (gone.count > 0 && change != CHANGE_LOSE)
+            commit_before_loss(consumer, client_option(consumer->client, OPTION_REQUEST_TIMEOUT));
+        if (gone.count > 0)
+            call_rebalance(consumer, change == CHANGE_LOSE ? PST_REBALANCE_LOST : PST_REBALANCE_REVOKED,
+                           &gone);
+        remove_partitions(consumer, &gone);
+        if (change == CHANGE_TAKE) {
+            add_fresh_partitions(consumer, &fresh);
+            call_rebalance(consumer, PST_REBALANCE_ASSIGNED, &fresh);
+        }
+    }
+    partition_list_free(&assigned);
+    partition_list_free(&gone);
+    partition_list_free(&fresh);
+    consumer_plan_commit(consumer);
+}
+
+/* Runs the callbacks of finished commits. */
+static void tell_commits(struct pst_consumer *consumer, struct list *commits)
+{
+    while (!list_is_empty(commits)) {
+        struct committing *committing = CONTAINER_OF(commits->next, struct committing, link);
+
+        list_remove(&committing->link);
+        committing->on_commit(consumer, committing->code, committing->commits, committing->count,
+                              committing->arg);
+        committing_free(committing);
+    }
+}
+
+static void take_commits(struct pst_consumer *consumer, struct list *ret)
+{
+    list_init(ret);
+    while (!list_is_empty(&consumer->news.commits)) {
+        struct list *link = consumer->news.commits.next;
+
+        list_remove(link);
+        list_push_back(ret, link);
+    }
+}
+
+static pst_err_t take_news(struct pst_consumer *consumer, struct pst_error *error)
+{
+    struct change_end end = {consumer->enrolment, 0};
+    struct list commits;
+    struct news news;
+
+    pthread_mutex_lock(&consumer->lock);
+    news = consumer->news;
+    take_commits(consumer, &commits);
+    consumer->news.has_change = false;
+    consumer->news.owned = (struct partition_list){0};
+    consumer->news.failure = PST_ERR_NONE;
+    consumer->has_news = false;
+    pthread_mutex_unlock(&consumer->lock);
+    tell_commits(consumer, &commits);
+    if (news.has_change) {
+        carry_out(consumer, news.change, &news.owned);
+        partition_list_free(&news.owned);
+        end.number = news.change_number;
+        reactor_run(&consumer->client->reactor, end_change, &end);
+        consumer_wake(consumer);
+    }
+    return news.failure == PST_ERR_NONE ? PST_ERR_NONE : error_set(error, news.failure, "%s", news.text);
+}
+
+void consumer_forget_news(struct pst_consumer *consumer)
+{
+    while (!list_is_empty(&consumer->news.commits)) {
+        struct committing *committing = CONTAINER_OF(consumer->news.commits.next, struct committing, link);
+
+        list_remove(&committing->link);
+        committing_free(committing);
+    }
+    partition_list_free(&consumer->news.owned);
+}
+
+pst_err_t consumer_tend_group(struct pst_consumer *consumer, struct pst_error *error)
+{
+    pst_err_t code = PST_ERR_NONE;
+
+    if (consumer->has_news) /* first: partitions that are lost are not committed */
+        code = take_news(consumer, error);
+    if (client_now_us(consumer->client) >= consumer->auto_commit_at_us) {
+        pst_consumer_commit_async(consumer, NULL, 0, NULL, NULL, NULL);
+        consumer_plan_commit(consumer);
+    }
+    return code;
+}
+
+/* ---- subscribing and leaving ---- */
+
+static void give_up_all(struct pst_consumer *consumer, int64_t timeout_ms)
+{
+    struct partition_list all = {0};
+
+    if (!list_assigned(consumer, &all) || all.count == 0) {
+        partition_list_free(&all);
+        return;
+    }
+    commit_before_loss(consumer, timeout_ms);
+    if (consumer->subscribed)
+        call_rebalance(consumer, PST_REBALANCE_REVOKED, &all);
+    remove_partitions(consumer, &all);
+    partition_list_free(&all);
+}
+
+static pst_err_t subscribe(struct pst_consumer *consumer, struct subscribing *subscribing,
+                           pst_rebalance_fn on_rebalance, void *arg, struct pst_error *error)
+{
+    if (consumer->in_callback || (!consumer->subscribed && !list_is_empty(&consumer->cursors)))
+        return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                         "partitions are assigned by pst_consumer_assign, or this is a callback");
+    consumer_leave_poll(consumer); /* the time to the first poll counts, too */
+    subscribing->enrolment = consumer->enrolment;
+    reactor_run(&consumer->client->reactor, enrolment_subscribe, subscribing);
+    if (subscribing->code != PST_ERR_NONE)
+        return error_set(error, subscribing->code, "%s",
+                         subscribing->text[0] != '\0' ? subscribing->text : pst_err_text(subscribing->code));
+    consumer->on_rebalance = on_rebalance;
+    consumer->on_rebalance_arg = arg;
+    consumer->subscribed = true;
+    consumer->is_enrolled = true;
+    return PST_ERR_NONE;
+}
+
+pst_err_t pst_consumer_subscribe(struct pst_consumer *consumer, const char *const *topics, size_t count,
+                                 pst_rebalance_fn on_rebalance, void *arg, struct pst_error *error)
+{
+    struct subscribing subscribing = {.topics = topics, .count = count};
+    pst_err_t code = check_group(consumer, error);
+
+    if (code != PST_ERR_NONE)
+        return code;
+    for (size_t i = 0; i < count; i++)
+        if (topics == NULL || topics[i] == NULL || topics[i][0] == '\0')
+            return error_set(error, PST_ERR_INVALID_ARGUMENT, "topic %zu has no name", i);
+    if (count > 0)
+        return subscribe(consumer, &subscribing, on_rebalance, arg, error);
+    if (!consumer->subscribed)
+        return PST_ERR_NONE;
+    give_up_all(consumer, client_option(consumer->client, OPTION_REQUEST_TIMEOUT));
+    reactor_run(&consumer->client->reactor, enrolment_unsubscribe, consumer->enrolment);
+    consumer->subscribed = false;
+    return PST_ERR_NONE;
+}
+
+pst_err_t pst_consumer_subscribe_pattern(struct pst_consumer *consumer, const char *pattern,
+                                         pst_rebalance_fn on_rebalance, void *arg, struct pst_error *error)
+{
+    struct subscribing subscribing = {.pattern = pattern};
+    pst_err_t code = check_group(consumer, error);
+
+    if (code != PST_ERR_NONE)
+        return code;
+    if (pattern == NULL || pattern[0] == '\0')
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "the pattern is empty");
+    return subscribe(consumer, &subscribing, on_rebalance, arg, error);
+}
+
+/* False: time is up. */
+static bool await_leave(struct pst_consumer *consumer, int64_t deadline_us)
+{
+    pthread_mutex_lock(&consumer->lock);
+    while (!consumer->has_left && client_now_us(consumer->client) < deadline_us)
+        monotonic_cond_wait(&consumer->arrived, &consumer->lock, deadline_us);
+    pthread_mutex_unlock(&consumer->lock);
+    return consumer->has_left;
+}
+
+pst_err_t pst_consumer_close(struct pst_consumer *consumer, int64_t timeout_ms, struct pst_error *error)
+{
+    int64_t deadline_us;
+    struct list commits;
+    bool left = true;
+    pst_err_t code;
+
+    if (consumer == NULL || consumer->in_callback)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "no consumer, or inside its callback");
+    if (consumer->closed)
+        return PST_ERR_NONE;
+    code = client_check(consumer->client, error);
+    if (code != PST_ERR_NONE)
+        return code;
+    deadline_us = call_deadline_us(consumer->client, timeout_ms);
+    consumer_drop_kept(consumer);
+    give_up_all(consumer, timeout_ms);
+    if (consumer->enrolment != NULL) {
+        reactor_run(&consumer->client->reactor, enrolment_unsubscribe, consumer->enrolment);
+        left = await_leave(consumer, deadline_us);
+        pthread_mutex_lock(&consumer->lock);
+        take_commits(consumer, &commits);
+        pthread_mutex_unlock(&consumer->lock);
+        tell_commits(consumer, &commits);
+    }
+    consumer->subscribed = false;
+    consumer->closed = true;
+    return left ? PST_ERR_NONE
+                : error_set(error, PST_ERR_TIMED_OUT,
+                            "the coordinator did not hear of it in time; the "
+                            "session's end will tell it");
+}
+
+/* ---- questions ---- */
+
+pst_err_t pst_consumer_committed(struct pst_consumer *consumer, const struct pst_partition_name *partitions,
+                                 size_t count, int64_t timeout_ms, const struct pst_group_offsets **ret,
+                                 struct pst_error *error)
+{
+    struct partition_list assigned = {0};
+    pst_err_t code = check_group(consumer, error);
+
+    if (code != PST_ERR_NONE)
+        return code;
+    if (partitions == NULL) {
+        if (!list_assigned(consumer, &assigned)) {
+            partition_list_free(&assigned);
+            return error_set_code(error, PST_ERR_NO_MEMORY);
+        }
+        partitions = assigned.items;
+        count = assigned.count;
+    }
+    code = pst_group_offsets(consumer->client, consumer->enrolment->group_id,
+                             partitions != NULL ? partitions : &(struct pst_partition_name){0}, count,
+                             timeout_ms, ret, error);
+    partition_list_free(&assigned);
+    return code;
+}
+
+struct asking_identity {
+    const struct enrolment *enrolment;
+    struct arena *arena;
+    struct pst_membership *result;
+};
+
+static void ask_identity(void *arg)
+{
+    struct asking_identity *asking = arg;
+    struct group_identity identity = enrolment_identity(asking->enrolment);
+
+    *asking->result = (struct pst_membership){
+        .group_id = arena_str_dup(asking->arena, str_of(identity.group_id)),
+        .member_id = arena_str_dup(asking->arena, str_of(identity.member_id)),
+        .instance_id = arena_str_dup(asking->arena, str_of(asking->enrolment->instance_id)),
+        .generation = identity.generation};
+}
+
+pst_err_t pst_consumer_membership(struct pst_consumer *consumer, const struct pst_membership **ret,
+                                  struct pst_error *error)
+{
+    struct asking_identity asking;
+    pst_err_t code = check_group(consumer, error);
+
+    if (code != PST_ERR_NONE)
+        return code;
+    asking.enrolment = consumer->enrolment;
+    asking.result = result_new(sizeof *asking.result, &asking.arena);
+    if (asking.result == NULL)
+        return error_set_code(error, PST_ERR_NO_MEMORY);
+    reactor_run(&consumer->client->reactor, ask_identity, &asking);
+    *ret = asking.result;
+    return PST_ERR_NONE;
+}

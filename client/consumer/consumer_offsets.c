@@ -1,0 +1,287 @@
+/* What a consumer asks the partitions' leaders about offsets: where to begin (ListOffsets), and whether the
+ * log still is the one that was read (OffsetForLeaderEpoch, KIP-320).  The reactor's thread only. */
+#include "client/consumer/consumer.h"
+
+#include "client/core/request.h"
+#include "msg/list_offsets.h"
+#include "msg/offset_for_leader_epoch.h"
+#include "protocol/api.h"
+
+#include <stdlib.h>
+
+#define PARTS_PER_REQUEST 10000u
+
+struct inquiry {
+    struct request request;
+    struct pst_consumer *consumer;
+    struct parts parts; /* offset: the timestamp, or the epoch, that is asked about */
+};
+
+static struct inquiry *inquiry_of(struct request *request)
+{
+    return CONTAINER_OF(request, struct inquiry, request);
+}
+
+static void free_inquiry(struct request *request)
+{
+    free(inquiry_of(request)->parts.items);
+    free(inquiry_of(request));
+}
+
+/* ---- where to begin ---- */
+
+static bool fill_timestamps(struct request *request, int16_t version, struct arena *arena, void *message)
+{
+    const struct inquiry *inquiry = inquiry_of(request);
+    size_t count = inquiry->parts.count;
+    struct list_offsets_request_partition *partitions = arena_array(arena, count, sizeof *partitions);
+    struct list_offsets_request *it = message;
+
+    it->replica_id = -1;
+    if (version >= 2)
+        it->isolation_level = (int8_t)client_option(inquiry->consumer->client, OPTION_ISOLATION);
+    if (version >= 10)
+        it->timeout_ms = (int32_t)client_option(inquiry->consumer->client, OPTION_REQUEST_TIMEOUT);
+    it->topics = arena_array(arena, count, sizeof *it->topics);
+    if (partitions == NULL || it->topics == NULL)
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        const struct part *part = &inquiry->parts.items[i];
+
+        if (parts_is_new_topic(&inquiry->parts, i)) {
+            message_init(&list_offsets_request_topic_schema, &it->topics[it->topics_count]);
+            it->topics[it->topics_count].name = str_of(part->cursor->topic->name);
+            it->topics[it->topics_count++].partitions = &partitions[i];
+        }
+        it->topics[it->topics_count - 1].partitions_count++;
+        message_init(&list_offsets_request_partition_schema, &partitions[i]);
+        partitions[i].partition_index = part->cursor->partition;
+        partitions[i].timestamp = part->offset;
+        if (version >= 4)
+            partitions[i].current_leader_epoch = part->epoch;
+    }
+    return true;
+}
+
+/* With the lock. */
+static void offset_found(struct pst_consumer *consumer, struct part *part, pst_err_t code, int64_t offset,
+                         int32_t epoch)
+{
+    struct cursor *cursor = part->cursor;
+
+    if (!part_is_current(part) || cursor->state != CURSOR_RESOLVING) {
+        part_done(part);
+        return;
+    }
+    cursor->state = CURSOR_RESOLVE;
+    if (code == PST_ERR_NONE && offset >= 0) {
+        cursor_place(cursor, offset, epoch);
+        cursor->checked_epoch = part->epoch;
+    } else if (code == PST_ERR_NONE && cursor->target != PST_TIME_LATEST) {
+        cursor->target = PST_TIME_LATEST; /* no record that late */
+    } else if (code == PST_ERR_NONE || cursor_trouble_passes(code)) {
+        cursor_ask_again(consumer, cursor, code);
+    } else {
+        cursor_stop(consumer, cursor, code, -1, NULL);
+    }
+    part_done(part);
+}
+
+static void take_found_offsets(struct inquiry *inquiry, const struct list_offsets_response *response)
+{
+    size_t hint = 0;
+
+    for (int32_t t = 0; t < response->topics_count; t++)
+        for (int32_t p = 0; p < response->topics[t].partitions_count; p++) {
+            const struct list_offsets_response_partition_response *from = &response->topics[t].partitions[p];
+            struct part *part =
+                parts_find(&inquiry->parts, &hint, response->topics[t].name, NULL, from->partition_index);
+
+            if (part != NULL)
+                offset_found(inquiry->consumer, part, from->error_code, from->offset, from->leader_epoch);
+        }
+}
+
+/* ---- whether it is the same log ---- */
+
+static bool fill_epochs(struct request *request, int16_t version, struct arena *arena, void *message)
+{
+    const struct inquiry *inquiry = inquiry_of(request);
+    size_t count = inquiry->parts.count;
+    struct offset_for_leader_epoch_request_offset_for_leader_partition *partitions =
+        arena_array(arena, count, sizeof *partitions);
+    struct offset_for_leader_epoch_request *it = message;
+
+    (void)version;
+    it->replica_id = -1;
+    it->topics = arena_array(arena, count, sizeof *it->topics);
+    if (partitions == NULL || it->topics == NULL)
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        const struct part *part = &inquiry->parts.items[i];
+
+        if (parts_is_new_topic(&inquiry->parts, i)) {
+            message_init(&offset_for_leader_epoch_request_offset_for_leader_topic_schema,
+                         &it->topics[it->topics_count]);
+            it->topics[it->topics_count].topic = str_of(part->cursor->topic->name);
+            it->topics[it->topics_count++].partitions = &partitions[i];
+        }
+        it->topics[it->topics_count - 1].partitions_count++;
+        message_init(&offset_for_leader_epoch_request_offset_for_leader_partition_schema, &partitions[i]);
+        partitions[i].partition = part->cursor->partition;
+        partitions[i].current_leader_epoch = part->epoch;
+        partitions[i].leader_epoch = (int32_t)part->offset;
+    }
+    return true;
+}
+
+/* With the lock.  end: where the epoch ended in the leader's log; -1: it cannot say. */
+static void epoch_ended(struct pst_consumer *consumer, struct part *part, pst_err_t code, int64_t end,
+                        int32_t epoch)
+{
+    struct cursor *cursor = part->cursor;
+
+    if (!part_is_current(part) || cursor->state != CURSOR_CHECKING) {
+        part_done(part);
+        return;
+    }
+    cursor->state = CURSOR_FETCH;
+    if (code == PST_ERR_UNSUPPORTED || (code == PST_ERR_NONE && epoch >= 0 && end >= cursor->fetch_offset)) {
+        cursor->checked_epoch = part->epoch;
+        cursor->failures = 0;
+    } else if (code == PST_ERR_NONE) {
+        cursor->checked_epoch = part->epoch;
+        cursor_truncate(consumer, cursor, epoch < 0 ? -1 : end, epoch);
+    } else if (cursor_trouble_passes(code)) {
+        cursor_ask_again(consumer, cursor, code);
+    } else {
+        cursor_stop(consumer, cursor, code, -1, NULL);
+    }
+    part_done(part);
+}
+
+static void take_epochs(struct inquiry *inquiry, const struct offset_for_leader_epoch_response *response)
+{
+    size_t hint = 0;
+
+    for (int32_t t = 0; t < response->topics_count; t++)
+        for (int32_t p = 0; p < response->topics[t].partitions_count; p++) {
+            const struct offset_for_leader_epoch_response_epoch_end_offset *from =
+                &response->topics[t].partitions[p];
+            struct part *part =
+                parts_find(&inquiry->parts, &hint, response->topics[t].topic, NULL, from->partition);
+
+            if (part != NULL)
+                epoch_ended(inquiry->consumer, part, from->error_code, from->end_offset, from->leader_epoch);
+        }
+}
+
+/* ---- both ---- */
+
+static void inquiry_answered(struct request *request, pst_err_t code, const char *text, const void *response)
+{
+    struct inquiry *inquiry = inquiry_of(request);
+    struct pst_consumer *consumer = inquiry->consumer;
+    bool places = request->api_key == API_LIST_OFFSETS;
+
+    (void)text;
+    pthread_mutex_lock(&consumer->lock);
+    if (code == PST_ERR_NONE && places)
+        take_found_offsets(inquiry, response);
+    else if (code == PST_ERR_NONE)
+        take_epochs(inquiry, response);
+    for (size_t i = 0; i < inquiry->parts.count; i++) {
+        struct part *part = &inquiry->parts.items[i];
+
+        if (part->cursor == NULL)
+            continue;
+        if (places)
+            offset_found(consumer, part, code == 0 ? PST_ERR_BAD_RESPONSE : code, -1, -1);
+        else
+            epoch_ended(consumer, part, code == 0 ? PST_ERR_BAD_RESPONSE : code, -1, -1);
+    }
+    consumer_notify(consumer);
+    pthread_mutex_unlock(&consumer->lock);
+    consumer_pump(consumer);
+}
+
+/* With the lock.  One request with everything this node must be asked; NULL: nothing. */
+static struct inquiry *collect_inquiry(struct pst_consumer *consumer, enum cursor_state state, int64_t now_us,
+                                       struct channel **ret_channel)
+{
+    struct cluster *cluster = &consumer->client->cluster;
+    struct inquiry *inquiry = NULL;
+    struct node *chosen = NULL;
+
+    LIST_FOR_EACH (link, &consumer->cursors) {
+        struct cursor *cursor = CONTAINER_OF(link, struct cursor, link);
+        struct node *node;
+        int32_t epoch = -1;
+
+        if (cursor->state != state || cursor->retry_at_us > now_us)
+            continue;
+        node = cluster_leader(cluster, cursor->topic, cursor->partition, &epoch);
+        if (node == NULL || (chosen != NULL && node != chosen))
+            continue;
+        if (inquiry == NULL) {
+            inquiry = calloc(1, sizeof *inquiry);
+            if (inquiry == NULL)
+                return NULL;
+            inquiry->consumer = consumer;
+            *ret_channel = cluster_channel(cluster, node, CHANNEL_CONTROL);
+            chosen = node;
+        }
+        if (inquiry->parts.count == PARTS_PER_REQUEST ||
+            !parts_add(&inquiry->parts, cursor,
+                       state == CURSOR_RESOLVE ? cursor->target : cursor->fetch_epoch, epoch))
+            break;
+        cursor->state = state == CURSOR_RESOLVE ? CURSOR_RESOLVING : CURSOR_CHECKING;
+    }
+    return inquiry;
+}
+
+static void send_inquiries(struct pst_consumer *consumer, enum cursor_state state, const struct request *spec)
+{
+    for (;;) {
+        struct channel *channel = NULL;
+        struct inquiry *inquiry;
+
+        pthread_mutex_lock(&consumer->lock);
+        inquiry = collect_inquiry(consumer, state, client_now_us(consumer->client), &channel);
+        pthread_mutex_unlock(&consumer->lock);
+        if (inquiry == NULL)
+            return;
+        parts_sort(&inquiry->parts);
+        inquiry->request = *spec;
+        inquiry->request.answered = inquiry_answered;
+        inquiry->request.free_request = free_inquiry;
+        request_send(consumer->client, &inquiry->request, channel, &consumer->inquiries,
+                     client_option(consumer->client, OPTION_REQUEST_TIMEOUT));
+    }
+}
+
+void consumer_ask_offsets(struct pst_consumer *consumer)
+{
+    static const struct request places = {.api_key = API_LIST_OFFSETS,
+                                          .version_min = 1,
+                                          .version_max = 10,
+                                          .schema = &list_offsets_request_schema,
+                                          .response_schema = &list_offsets_response_schema,
+                                          .fill = fill_timestamps};
+    static const struct request epochs = {.api_key = API_OFFSET_FOR_LEADER_EPOCH,
+                                          .version_min = 3, /* before, it was for brokers only */
+                                          .version_max = 4,
+                                          .schema = &offset_for_leader_epoch_request_schema,
+                                          .response_schema = &offset_for_leader_epoch_response_schema,
+                                          .fill = fill_epochs};
+
+    send_inquiries(consumer, CURSOR_RESOLVE, &places);
+    send_inquiries(consumer, CURSOR_CHECK, &epochs);
+}
+
+void consumer_forget_inquiries(struct pst_consumer *consumer)
+{
+    LIST_FOR_EACH (link, &consumer->inquiries)
+        parts_free(consumer, &inquiry_of(CONTAINER_OF(link, struct request, link))->parts);
+    request_withdraw_all(&consumer->inquiries);
+}

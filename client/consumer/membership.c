@@ -1,0 +1,381 @@
+#include "client/consumer/membership.h"
+
+#include "protocol/error_codes.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+static int32_t no_generation(const struct membership *membership)
+{
+    return membership->config.classic ? -1 : 0;
+}
+
+bool membership_is_in(const struct membership *membership)
+{
+    return membership->generation > 0 || (membership->config.classic && membership->generation == 0);
+}
+
+void membership_init(struct membership *membership, const struct membership_config *config)
+{
+    *membership = (struct membership){.config = *config};
+    membership->generation = no_generation(membership);
+    membership->last_generation = -1;
+}
+
+void membership_free(struct membership *membership)
+{
+    partition_list_free(&membership->owned);
+    partition_list_free(&membership->before);
+    partition_list_free(&membership->last);
+    partition_list_free(&membership->target);
+}
+
+bool membership_is_changing(const struct membership *membership)
+{
+    return membership->change_done != membership->change_number;
+}
+
+const struct partition_list *membership_owned(const struct membership *membership)
+{
+    return membership_is_changing(membership) ? &membership->before : &membership->owned;
+}
+
+/* The application shall have `owned` from now on; the list's memory is taken over. */
+static void begin_change(struct membership *membership, enum membership_change change,
+                         struct partition_list *owned)
+{
+    if (membership_is_changing(membership)) {
+        partition_list_free(&membership->owned);
+    } else {
+        partition_list_free(&membership->before);
+        membership->before = membership->owned;
+    }
+    membership->owned = *owned;
+    *owned = (struct partition_list){0};
+    membership->change = change;
+    membership->change_number++;
+}
+
+static void set_id(struct membership *membership, struct str id)
+{
+    if (id.length < sizeof membership->id)
+        snprintf(membership->id, sizeof membership->id, "%.*s", STR_FORMAT(id));
+}
+
+static void take_generation(struct membership *membership, int32_t generation)
+{
+    membership->generation = generation;
+    if (!membership_is_in(membership))
+        return;
+    memcpy(membership->last_id, membership->id, sizeof membership->id);
+    membership->last_generation = generation;
+}
+
+/* The coordinator knows this member no more. */
+static void lose_all(struct membership *membership)
+{
+    struct partition_list nothing = {0};
+
+    membership->losses += membership_is_in(membership);
+    membership->generation = no_generation(membership);
+    membership->joined = false;
+    membership->rejoin = true;
+    membership->changed = true;
+    partition_list_free(&membership->target);
+    partition_list_free(&membership->last);
+    if (membership->owned.count > 0 || membership_is_changing(membership))
+        begin_change(membership, CHANGE_LOSE, &nothing);
+}
+
+/* ---- the application ---- */
+
+void membership_subscribe(struct membership *membership, const char *const *topics, size_t count)
+{
+    membership->topics = topics;
+    membership->topic_count = count;
+    membership->wanted = true;
+    membership->rejoin = true;
+    membership->changed = true;
+    if (!membership->config.classic)
+        membership->heartbeat_at_us = 0; /* which tells it */
+    membership->not_before_us = 0;
+    membership->failures = 0;
+    membership->leaving = false;
+}
+
+void membership_ask_rebalance(struct membership *membership)
+{
+    membership->rejoin = true;
+}
+
+void membership_change_done(struct membership *membership, uint64_t number, int64_t now_us)
+{
+    if (number != membership->change_number)
+        return; /* another one has come since */
+    membership->change_done = number;
+    if (!membership->config.classic) { /* the coordinator waits to hear of it */
+        membership->changed = true;
+        membership->heartbeat_at_us = now_us;
+    }
+}
+
+void membership_expire(struct membership *membership)
+{
+    if (membership->wanted && membership_is_in(membership))
+        membership->absent = true;
+}
+
+void membership_return(struct membership *membership)
+{
+    membership->absent = false;
+}
+
+void membership_leave(struct membership *membership)
+{
+    membership->leaving = true;
+    membership->wanted = false;
+    membership->not_before_us = 0;
+    membership->failures = 0;
+    membership->change_done = membership->change_number;
+    membership_free(membership);
+}
+
+/* The coordinator knows of it, or soon will. */
+static bool has_traces(const struct membership *membership)
+{
+    return membership_is_in(membership) || (membership->config.classic && membership->id[0] != '\0');
+}
+
+bool membership_is_out(const struct membership *membership)
+{
+    return !has_traces(membership);
+}
+
+/* ---- what to do ---- */
+
+static bool is_subscribed_topic(const struct membership *membership, const char *topic)
+{
+    size_t low = 0, high = membership->topic_count;
+
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        int order = strcmp(membership->topics[middle], topic);
+
+        if (order == 0)
+            return true;
+        if (order < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return false;
+}
+
+/* Before a classic member joins.  True: the application has to give something up first. */
+static bool release_owned(struct membership *membership)
+{
+    struct partition_list kept = {0};
+
+    if (membership->config.cooperative)
+        for (size_t i = 0; i < membership->owned.count; i++) {
+            const struct pst_partition_name *item = &membership->owned.items[i];
+
+            if (is_subscribed_topic(membership, item->topic) &&
+                !partition_list_add(&kept, item->topic, item->partition))
+                break; /* without memory more is given up than necessary */
+        }
+    if (kept.count == membership->owned.count) {
+        partition_list_free(&kept);
+        return false;
+    }
+    partition_list_free(&membership->last);
+    if (!partition_list_add_rest(&membership->last, &membership->owned, NULL))
+        partition_list_free(&membership->last); /* a sticky leader will know less */
+    begin_change(membership, CHANGE_RELEASE, &kept);
+    return true;
+}
+
+/* Under the consumer protocol: the coordinator wants it to have something else. */
+static void reconcile(struct membership *membership)
+{
+    struct partition_list owned = {0};
+
+    if (partition_list_equal(&membership->target, &membership->owned))
+        return;
+    if (partition_list_add_rest(&owned, &membership->target, NULL))
+        begin_change(membership, CHANGE_TAKE, &owned);
+    partition_list_free(&owned);
+}
+
+static enum membership_step rest(int64_t until_us, int64_t *ret_wake_us)
+{
+    *ret_wake_us = until_us;
+    return MEMBERSHIP_REST;
+}
+
+enum membership_step membership_next(struct membership *membership, int64_t now_us, int64_t *ret_wake_us)
+{
+    if ((membership->leaving || membership->absent) && !membership->left) {
+        if (!has_traces(membership))
+            return rest(INT64_MAX, ret_wake_us);
+        return now_us >= membership->not_before_us ? MEMBERSHIP_LEAVE
+                                                   : rest(membership->not_before_us, ret_wake_us);
+    }
+    if (membership->asking || !membership->wanted || membership->absent)
+        return rest(INT64_MAX, ret_wake_us);
+    if (now_us < membership->not_before_us)
+        return rest(membership->not_before_us, ret_wake_us);
+    if (membership->joined)
+        return MEMBERSHIP_SYNC;
+    if (!membership_is_changing(membership)) {
+        if (!membership->config.classic && membership_is_in(membership)) {
+            if (!membership->changed) /* the last change has been told */
+                reconcile(membership);
+        } else if (membership->rejoin && !(membership->config.classic && release_owned(membership))) {
+            return MEMBERSHIP_JOIN;
+        }
+    }
+    if (!membership_is_in(membership))
+        return rest(INT64_MAX, ret_wake_us); /* until the change is through */
+    return now_us >= membership->heartbeat_at_us ? MEMBERSHIP_HEARTBEAT
+                                                 : rest(membership->heartbeat_at_us, ret_wake_us);
+}
+
+void membership_sent(struct membership *membership, enum membership_step step, int64_t now_us)
+{
+    membership->asking = true;
+    membership->changed = false;
+    membership->left = step == MEMBERSHIP_LEAVE;
+    if (step == MEMBERSHIP_JOIN)
+        membership->rejoin = false;
+    membership->heartbeat_at_us = now_us + membership->config.heartbeat_interval_us;
+}
+
+/* ---- answers ---- */
+
+static void succeeded(struct membership *membership)
+{
+    membership->asking = false;
+    membership->failures = 0;
+    membership->not_before_us = 0;
+}
+
+void membership_joined(struct membership *membership, struct str id, int32_t generation)
+{
+    succeeded(membership);
+    set_id(membership, id);
+    take_generation(membership, generation);
+    membership->joined = true;
+}
+
+void membership_named(struct membership *membership, struct str id)
+{
+    succeeded(membership);
+    set_id(membership, id);
+    membership->rejoin = true;
+}
+
+void membership_synced(struct membership *membership, struct partition_list *assigned, int64_t now_us)
+{
+    succeeded(membership);
+    membership->joined = false;
+    membership->heartbeat_at_us = now_us + membership->config.heartbeat_interval_us;
+    for (size_t i = 0; i < membership->owned.count && !membership->rejoin; i++) {
+        const struct pst_partition_name *item = &membership->owned.items[i];
+
+        membership->rejoin = !partition_list_has(assigned, item->topic, item->partition);
+    }
+    begin_change(membership, CHANGE_TAKE, assigned);
+}
+
+void membership_alive(struct membership *membership)
+{
+    succeeded(membership);
+}
+
+void membership_told(struct membership *membership, struct str id, int32_t epoch, int64_t interval_us,
+                     struct partition_list *target, int64_t now_us)
+{
+    succeeded(membership);
+    if (id.length > 0)
+        set_id(membership, id);
+    take_generation(membership, epoch);
+    if (interval_us > 0)
+        membership->config.heartbeat_interval_us = interval_us;
+    if (!membership->changed) /* else the coordinator must hear of the change at once */
+        membership->heartbeat_at_us = now_us + membership->config.heartbeat_interval_us;
+    if (target != NULL)
+        membership_retarget(membership, target);
+}
+
+void membership_retarget(struct membership *membership, struct partition_list *target)
+{
+    partition_list_free(&membership->target);
+    membership->target = *target;
+    *target = (struct partition_list){0};
+}
+
+void membership_left(struct membership *membership)
+{
+    succeeded(membership);
+    membership->left = false;
+    lose_all(membership);
+    if (membership->config.classic)
+        membership->id[0] = '\0';
+}
+
+static enum membership_verdict try_step_later(struct membership *membership, int64_t now_us)
+{
+    int64_t pause_us = membership->config.retry_us;
+
+    for (unsigned i = 0; i < membership->failures && pause_us < membership->config.retry_us_max; i++)
+        pause_us *= 2;
+    membership->failures++;
+    membership->not_before_us = now_us + pause_us;
+    membership->heartbeat_at_us = membership->not_before_us;
+    return MEMBERSHIP_GOES_ON;
+}
+
+enum membership_verdict membership_refused(struct membership *membership, enum membership_step step,
+                                           pst_err_t code, int64_t now_us)
+{
+    membership->asking = false;
+    membership->left = false;
+    if (step == MEMBERSHIP_JOIN)
+        membership->rejoin = true;
+    if (!membership->config.classic)
+        membership->changed = true; /* nobody knows what was heard */
+    switch (code) {
+    case KAFKA_REBALANCE_IN_PROGRESS:
+        membership->joined = false;
+        membership->rejoin = true;
+        return MEMBERSHIP_GOES_ON;
+    case KAFKA_UNKNOWN_MEMBER_ID:
+        if (membership->config.classic)
+            membership->id[0] = '\0';
+        lose_all(membership);
+        return MEMBERSHIP_GOES_ON;
+    case KAFKA_ILLEGAL_GENERATION:
+    case KAFKA_FENCED_MEMBER_EPOCH:
+        lose_all(membership);
+        return MEMBERSHIP_GOES_ON;
+    case KAFKA_NOT_COORDINATOR:
+    case KAFKA_COORDINATOR_NOT_AVAILABLE:
+    case PST_ERR_TRANSPORT:
+    case PST_ERR_CLOSED:
+    case PST_ERR_TIMED_OUT:
+        try_step_later(membership, now_us);
+        return MEMBERSHIP_SEEKS_COORDINATOR;
+    default:
+        if (pst_err_is_retriable(code))
+            return try_step_later(membership, now_us);
+        if (step == MEMBERSHIP_LEAVE) { /* the session's end will do it */
+            membership_left(membership);
+            return MEMBERSHIP_GOES_ON;
+        }
+        membership->wanted = false;
+        lose_all(membership);
+        return MEMBERSHIP_FAILED;
+    }
+}

@@ -1,0 +1,118 @@
+#include "client/core/client.h"
+
+#include "client/core/security.h"
+
+#include <stdlib.h>
+#include <sys/random.h>
+
+static uint64_t seed(void)
+{
+    uint64_t value = 0;
+
+    if (getrandom(&value, sizeof value, GRND_NONBLOCK) != (ssize_t)sizeof value || value == 0)
+        value = (uint64_t)clock_monotonic_us(&real_clock) | 1;
+    return value;
+}
+
+static pthread_once_t watched = PTHREAD_ONCE_INIT;
+static unsigned forks; /* between the first process that made a client and this one */
+
+static void count_fork(void)
+{
+    forks++;
+}
+
+static void watch_forks(void)
+{
+    pthread_atfork(NULL, NULL, count_fork);
+}
+
+pst_err_t client_check(const struct pst_client *client, struct pst_error *error)
+{
+    if (client->born_after == forks)
+        return PST_ERR_NONE;
+    return error_set(
+        error, PST_ERR_CLOSED,
+        "the client was made before fork(), and its threads are in the other process: make a new one");
+}
+
+static struct link_settings link_settings_of(const struct pst_config *config)
+{
+    const int64_t *option = config->number;
+
+    return (struct link_settings){
+        .client_id = config->text[OPTION_CLIENT_ID],
+        .setup_us = option[OPTION_SETUP_TIMEOUT] * 1000,
+        .setup_max_us = option[OPTION_SETUP_TIMEOUT_MAX] * 1000,
+        .backoff_us = option[OPTION_RECONNECT] * 1000,
+        .backoff_max_us = option[OPTION_RECONNECT_MAX] * 1000,
+        .request_us = option[OPTION_REQUEST_TIMEOUT] * 1000,
+        .idle_us = option[OPTION_IDLE_MS] * 1000,
+        .send_buffer_bytes = (int)option[OPTION_SEND_BUFFER],
+        .receive_buffer_bytes = (int)option[OPTION_RECEIVE_BUFFER],
+    };
+}
+
+pst_err_t pst_client_new(const struct pst_config *config, struct pst_client **ret, struct pst_error *error)
+{
+    struct pst_client *client;
+    pst_err_t code;
+
+    if (config == NULL || ret == NULL)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "config and ret must be given");
+    client = calloc(1, sizeof *client);
+    if (client == NULL)
+        return error_set_code(error, PST_ERR_NO_MEMORY);
+    client->reactor.clock = &real_clock;
+    client->reactor.thread_name = "pst-client";
+    client->reactor.epoll_fd = -1;
+    pthread_once(&watched, watch_forks);
+    client->born_after = forks;
+    code = config_settle(config, &client->config, error);
+    if (code != PST_ERR_NONE)
+        goto fail;
+    client->cluster.env.reactor = &client->reactor;
+    client->cluster.env.settings = link_settings_of(client->config);
+    code = security_open(client->config, &client->cluster.env.settings, error);
+    if (code != PST_ERR_NONE)
+        goto fail;
+    client->cluster.config = client->config;
+    client->cluster.env.random = seed();
+    code = cluster_open(&client->cluster, error);
+    if (code != PST_ERR_NONE)
+        goto fail_cluster;
+    if (reactor_start(&client->reactor) != PST_OK) {
+        code = error_set(error, PST_ERR_SYSTEM, "cannot start the background thread");
+        goto fail_cluster;
+    }
+    *ret = client;
+    return PST_ERR_NONE;
+
+fail_cluster:
+    cluster_close(&client->cluster);
+    reactor_close(&client->reactor);
+    security_close(&client->cluster.env.settings);
+fail:
+    pst_config_free(client->config);
+    free(client);
+    return code;
+}
+
+pst_err_t pst_client_trouble(struct pst_client *client, struct pst_error *error)
+{
+    pst_err_t code = client_check(client, error);
+
+    return code != PST_ERR_NONE ? code : cluster_trouble(&client->cluster, error);
+}
+
+void pst_client_free(struct pst_client *client)
+{
+    if (client == NULL || client_check(client, NULL) != PST_ERR_NONE)
+        return;
+    reactor_stop(&client->reactor);
+    cluster_close(&client->cluster);
+    reactor_close(&client->reactor);
+    security_close(&client->cluster.env.settings);
+    pst_config_free(client->config);
+    free(client);
+}

@@ -1,0 +1,733 @@
+#include "client/core/cluster.h"
+
+#include "client/core/monotonic_cond.h"
+#include "msg/metadata.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+#include "protocol/link/address.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define PATIENCE_US          1000000 /* with a busy machine */
+#define METADATA_ARENA_BYTES (256u * 1024u * 1024u)
+#define NODES_MAX            100000 /* a hostile answer must not eat all memory */
+#define LOOK_PAUSE_MS_MAX    10000  /* between two looks for what is missing */
+
+static void ask_now(struct cluster *cluster);
+
+/* ---- nodes ---- */
+
+static struct node *node_new(int32_t id, struct str host, uint16_t port)
+{
+    struct node *node = calloc(1, sizeof *node);
+
+    if (node == NULL)
+        return NULL;
+    node->id = id;
+    node->port = port;
+    node->host = str_dup(host);
+    if (node->host == NULL) {
+        free(node);
+        return NULL;
+    }
+    return node;
+}
+
+static void node_free(struct node *node)
+{
+    if (node == NULL)
+        return;
+    for (int use = 0; use < CHANNEL_USE_COUNT; use++)
+        channel_free(node->channels[use]);
+    free(node->rack);
+    free(node->host);
+    free(node);
+}
+
+static bool add_node(struct cluster *cluster, struct node *node)
+{
+    struct node **nodes;
+
+    if (node == NULL || cluster->node_count >= NODES_MAX)
+        goto fail;
+    nodes = realloc(cluster->nodes, (cluster->node_count + 1) * sizeof(struct node *));
+    if (nodes == NULL)
+        goto fail;
+    cluster->nodes = nodes;
+    nodes[cluster->node_count++] = node;
+    return true;
+
+fail:
+    node_free(node);
+    return false;
+}
+
+struct node *cluster_node(const struct cluster *cluster, int32_t id)
+{
+    for (size_t i = cluster->bootstrap_count; i < cluster->node_count; i++)
+        if (cluster->nodes[i]->id == id)
+            return cluster->nodes[i];
+    return NULL;
+}
+
+struct channel *cluster_channel(struct cluster *cluster, struct node *node, enum channel_use use)
+{
+    if (node->channels[use] == NULL)
+        node->channels[use] = channel_new(&cluster->env, node->host, node->port);
+    return node->channels[use];
+}
+
+struct node *cluster_any_node(struct cluster *cluster)
+{
+    struct node *fallback = NULL;
+
+    for (size_t i = 0; i < cluster->node_count; i++) {
+        struct node *node = cluster->nodes[i];
+
+        if (node->channels[CHANNEL_CONTROL] != NULL && channel_is_up(node->channels[CHANNEL_CONTROL]))
+            return node;
+    }
+    for (size_t i = 0; i < cluster->node_count; i++) {
+        struct node *node = cluster->nodes[(cluster->next_node + i) % cluster->node_count];
+        struct channel *channel = node->channels[CHANNEL_CONTROL];
+
+        if (channel != NULL && channel_is_backing_off(channel))
+            continue;
+        fallback = node;
+        cluster->next_node += i + 1;
+        break;
+    }
+    return fallback != NULL ? fallback : cluster->nodes[cluster->next_node++ % cluster->node_count];
+}
+
+static pst_err_t add_bootstrap_nodes(struct cluster *cluster, struct pst_error *error)
+{
+    const char *at = cluster->config->text[OPTION_BOOTSTRAP];
+    struct address address;
+
+    while (address_next(&at, &address))
+        if (!add_node(cluster, node_new(-1, address.host, address.port)))
+            return error_set_code(error, PST_ERR_NO_MEMORY);
+    cluster->bootstrap_count = cluster->node_count;
+    return PST_ERR_NONE;
+}
+
+/* ---- topics ---- */
+
+static void cluster_topic_free(struct topic *topic)
+{
+    replicas_free(&topic->replicas);
+    free(topic->leaders);
+    free(topic->name);
+    free(topic);
+}
+
+static void deliver_cluster_wake(struct mail *mail)
+{
+    struct cluster *cluster = CONTAINER_OF(mail, struct cluster, wake);
+
+    atomic_store(&cluster->wake_posted, false);
+    cluster_refresh(cluster);
+}
+
+void cluster_refresh(struct cluster *cluster)
+{
+    int64_t soonest_us;
+
+    if (!reactor_is_here(cluster->env.reactor)) {
+        if (!atomic_exchange(&cluster->wake_posted, true))
+            reactor_post(cluster->env.reactor, &cluster->wake);
+        return;
+    }
+    if (cluster->refreshing) {
+        cluster->again = true;
+        return;
+    }
+    soonest_us = cluster->last_asked_us + cluster->config->number[OPTION_RETRY] * 1000;
+    if (atomic_load(&cluster->urgent) || cluster->last_asked_us == 0 ||
+        reactor_now_us(cluster->env.reactor) >= soonest_us)
+        ask_now(cluster);
+    else if (!timer_is_armed(&cluster->refresh) || cluster->refresh.node.key > soonest_us)
+        reactor_arm(cluster->env.reactor, &cluster->refresh, soonest_us);
+}
+
+static struct topic *add_cluster_topic(struct cluster *cluster, const char *name)
+{
+    struct topic *topic = calloc(1, sizeof *topic);
+
+    if (topic == NULL)
+        return NULL;
+    topic->name = strdup(name);
+    if (topic->name == NULL || hashmap_put(cluster->topics, str_of(name), topic) != PST_OK) {
+        cluster_topic_free(topic);
+        return NULL;
+    }
+    return topic;
+}
+
+struct topic *cluster_topic(struct cluster *cluster, const char *name, bool may_create)
+{
+    struct topic *topic;
+    bool fresh = false;
+
+    pthread_mutex_lock(&cluster->lock);
+    topic = hashmap_get(cluster->topics, str_of(name));
+    if (topic == NULL) {
+        topic = add_cluster_topic(cluster, name);
+        fresh = topic != NULL;
+    }
+    if (topic != NULL && may_create && !topic->may_create) {
+        topic->may_create = true;
+        fresh |= !topic->known;
+    }
+    pthread_mutex_unlock(&cluster->lock);
+    if (fresh) {
+        atomic_store(&cluster->urgent, true);
+        cluster_refresh(cluster);
+    }
+    return topic;
+}
+
+int32_t cluster_commit_epoch(struct cluster *cluster, const struct pst_commit *commit)
+{
+    const struct topic *topic;
+    bool is_first;
+
+    if (commit->leader_epoch != 0)
+        return commit->leader_epoch;
+    pthread_mutex_lock(&cluster->lock);
+    topic = hashmap_get(cluster->topics, str_of(commit->topic));
+    is_first = topic != NULL && commit->partition < topic->partition_count &&
+               topic->leaders[commit->partition].epoch == 0;
+    pthread_mutex_unlock(&cluster->lock);
+    return is_first ? 0 : -1;
+}
+
+struct topic *cluster_topic_by_id(struct cluster *cluster, const struct uuid *id)
+{
+    struct topic *found = NULL;
+    size_t cursor = 0;
+    struct str name;
+    void *value;
+
+    pthread_mutex_lock(&cluster->lock);
+    while (found == NULL && hashmap_next(cluster->topics, &cursor, &name, &value))
+        if (uuid_equal(&((struct topic *)value)->id, id))
+            found = value;
+    pthread_mutex_unlock(&cluster->lock);
+    return found;
+}
+
+struct node *cluster_leader(struct cluster *cluster, const struct topic *topic, int32_t partition,
+                            int32_t *ret_epoch)
+{
+    const struct leader *leader;
+
+    if (partition < 0 || partition >= topic->partition_count)
+        return NULL;
+    leader = &topic->leaders[partition];
+    if (leader->node_id < 0)
+        return NULL;
+    if (ret_epoch != NULL)
+        *ret_epoch = leader->epoch;
+    return cluster_node(cluster, leader->node_id);
+}
+
+bool cluster_seeks_leader(struct topic *topic, int32_t partition)
+{
+    if (partition >= topic->sought_count)
+        topic->sought_count = partition + 1;
+    return topic->lacking_since_us != 0;
+}
+
+void cluster_learn_leader(struct cluster *cluster, struct topic *topic, int32_t partition, int32_t leader_id,
+                          int32_t leader_epoch)
+{
+    struct leader *leader;
+
+    if (partition < 0 || partition >= topic->partition_count || leader_id < 0)
+        return;
+    leader = &topic->leaders[partition];
+    if (leader_epoch <= leader->epoch || cluster_node(cluster, leader_id) == NULL)
+        return;
+    pthread_mutex_lock(&cluster->lock);
+    leader->node_id = leader_id;
+    leader->epoch = leader_epoch;
+    leader->error = 0;
+    pthread_mutex_unlock(&cluster->lock);
+}
+
+/* ---- asking ---- */
+
+struct inquiry {
+    struct exchange exchange;
+    struct cluster *cluster;
+    bool creating; /* asks only for topics that may be created by asking */
+};
+
+static bool may_create(const struct topic *topic)
+{
+    return topic->may_create && !topic->known;
+}
+
+/* One flag of the request says whether asking creates, so topics that may be created are asked for by
+ * themselves, in turn with all the others. */
+static bool choose_creating(struct cluster *cluster)
+{
+    bool creating = false;
+    size_t cursor = 0;
+    struct str name;
+    void *value;
+
+    if (cluster->last_was_creating || cluster->config->number[OPTION_ALLOW_AUTO_CREATE] == 0)
+        return false;
+    pthread_mutex_lock(&cluster->lock);
+    while (!creating && hashmap_next(cluster->topics, &cursor, &name, &value))
+        creating = may_create(value);
+    pthread_mutex_unlock(&cluster->lock);
+    return creating;
+}
+
+static enum pst_status encode_inquiry(struct exchange *exchange, int16_t version, struct buf *out)
+{
+    struct inquiry *inquiry = CONTAINER_OF(exchange, struct inquiry, exchange);
+    struct cluster *cluster = inquiry->cluster;
+    struct metadata_request_topic *topics;
+    struct metadata_request request;
+    enum pst_status status;
+    size_t cursor = 0;
+    struct str name;
+    void *value;
+
+    message_init(&metadata_request_schema, &request);
+    pthread_mutex_lock(&cluster->lock);
+    atomic_store(&cluster->urgent, false);
+    topics = calloc(hashmap_count(cluster->topics) + 1, sizeof *topics);
+    while (topics != NULL && hashmap_next(cluster->topics, &cursor, &name, &value)) {
+        const struct topic *topic = value;
+
+        if (inquiry->creating && !may_create(topic))
+            continue;
+        message_init(&metadata_request_topic_schema, &topics[request.topics_count]);
+        topics[request.topics_count++].name = str_of(topic->name);
+    }
+    pthread_mutex_unlock(&cluster->lock);
+    if (topics == NULL)
+        return PST_NOMEM;
+    request.topics = topics;
+    request.allow_auto_topic_creation = version < 4 || inquiry->creating;
+    status = message_encode(&metadata_request_schema, version, &request, out);
+    free(topics);
+    return status;
+}
+
+static void apply_broker(struct cluster *cluster, const struct metadata_response_broker *broker)
+{
+    struct node *node = cluster_node(cluster, broker->node_id);
+    char *host;
+
+    if (broker->node_id < 0 || broker->host.length == 0 || broker->port <= 0 || broker->port > UINT16_MAX)
+        return;
+    if (node == NULL) {
+        node = node_new(broker->node_id, broker->host, (uint16_t)broker->port);
+        if (!add_node(cluster, node))
+            return;
+    }
+    if (!str_equal(broker->rack, str_of(node->rack))) {
+        free(node->rack);
+        node->rack = str_dup(broker->rack);
+    }
+    if (node->port == broker->port && str_equal_text(broker->host, node->host))
+        return;
+    host = str_dup(broker->host);
+    if (host == NULL)
+        return;
+    free(node->host);
+    node->host = host;
+    node->port = (uint16_t)broker->port;
+    for (int use = 0; use < CHANNEL_USE_COUNT; use++)
+        if (node->channels[use] != NULL)
+            channel_move(node->channels[use], host, node->port);
+}
+
+static void apply_partition_metadata(struct topic *topic, const struct metadata_response_partition *from)
+{
+    struct leader *leader;
+
+    if (from->partition_index < 0 || from->partition_index >= topic->partition_count)
+        return;
+    leader = &topic->leaders[from->partition_index];
+    if (from->leader_epoch >= 0 && from->leader_epoch < leader->epoch)
+        return; /* older than what another broker has told */
+    *leader = (struct leader){from->leader_id, from->leader_epoch, from->error_code};
+    if (from->error_code == KAFKA_LEADER_NOT_AVAILABLE)
+        leader->node_id = -1;
+}
+
+/* 0 without client.rack: nobody looks. */
+static uint64_t sum_racks(struct cluster *cluster, const struct topic *topic)
+{
+    uint64_t sum = 0;
+    uint32_t count;
+
+    if (cluster->config->text[OPTION_CLIENT_RACK][0] == '\0')
+        return 0;
+    for (int32_t partition = 0; partition < topic->partition_count; partition++) {
+        const int32_t *brokers = replicas_of(&topic->replicas, partition, &count);
+
+        for (uint32_t i = 0; i < count; i++) {
+            const struct node *node = cluster_node(cluster, brokers[i]);
+
+            if (node != NULL && node->rack != NULL)
+                sum += str_hash(str_of(node->rack)) * (2 * (uint64_t)partition + 1);
+        }
+    }
+    return sum;
+}
+
+/* After its deletion.  Consumers still ask for it, which must not create it again. */
+static void forget_deleted_topic(struct topic *topic)
+{
+    topic->known = false;
+    topic->may_create = false;
+    topic->partition_count = 0;
+    topic->racks = 0;
+}
+
+static void apply_topic_metadata(struct cluster *cluster, const struct metadata_response_topic *from)
+{
+    struct topic *topic = hashmap_get(cluster->topics, from->name);
+    struct leader *leaders;
+    bool was_missing;
+
+    if (topic == NULL)
+        return;
+    was_missing = topic->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    topic->answers++;
+    topic->error = from->error_code;
+    if (from->error_code != 0) {
+        /* twice in a row: one broker may not have heard of the topic yet */
+        if (topic->known && was_missing && from->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
+            forget_deleted_topic(topic);
+        return;
+    }
+    if (!uuid_equal(&topic->id, &from->topic_id)) /* created anew: its epochs start again */
+        topic->partition_count = 0;
+    topic->id = from->topic_id;
+    topic->internal = from->is_internal;
+    if (from->partitions_count > topic->partition_count) {
+        leaders = realloc(topic->leaders, (size_t)from->partitions_count * sizeof *leaders);
+        if (leaders == NULL)
+            return;
+        for (int32_t i = topic->partition_count; i < from->partitions_count; i++)
+            leaders[i] = (struct leader){-1, -1, KAFKA_LEADER_NOT_AVAILABLE};
+        topic->leaders = leaders;
+        topic->partition_count = from->partitions_count;
+    }
+    for (int32_t i = 0; i < from->partitions_count; i++)
+        apply_partition_metadata(topic, &from->partitions[i]);
+    replicas_read(&topic->replicas, from, topic->partition_count);
+    topic->racks = sum_racks(cluster, topic);
+    topic->known = topic->partition_count > 0;
+}
+
+static bool is_at(const char *host, uint16_t port, const char *address)
+{
+    char *text = address_text(host, port);
+    bool same = text != NULL && strcmp(text, address) == 0;
+
+    free(text);
+    return same;
+}
+
+/* With the lock. */
+static void forget_trouble(struct cluster *cluster)
+{
+    cluster->trouble[0] = '\0';
+    cluster->trouble_code = PST_ERR_NONE;
+    free(cluster->unreachable);
+    cluster->unreachable = NULL;
+}
+
+bool cluster_lacks_broker(const struct cluster *cluster)
+{
+    return cluster->unreachable != NULL &&
+           reactor_now_us(cluster->env.reactor) < cluster->unreachable_until_us;
+}
+
+/* Whether the answer still names the broker that cannot be reached: it says nothing about that one's health.
+ */
+static bool names_unreachable(const struct cluster *cluster, const struct metadata_response *response)
+{
+    for (int32_t i = 0; cluster_lacks_broker(cluster) && i < response->brokers_count; i++) {
+        const struct node *node = cluster_node(cluster, response->brokers[i].node_id);
+
+        if (node != NULL && is_at(node->host, node->port, cluster->unreachable))
+            return true;
+    }
+    return false;
+}
+
+static void apply_answer(struct cluster *cluster, const struct metadata_response *response)
+{
+    pthread_mutex_lock(&cluster->lock);
+    for (int32_t i = 0; i < response->brokers_count; i++)
+        apply_broker(cluster, &response->brokers[i]);
+    for (int32_t i = 0; i < response->topics_count; i++)
+        apply_topic_metadata(cluster, &response->topics[i]);
+    cluster->controller_id = response->controller_id;
+    if (response->cluster_id.at != NULL && cluster->cluster_id == NULL)
+        cluster->cluster_id = str_dup(response->cluster_id);
+    cluster->answers++;
+    if (!names_unreachable(cluster, response))
+        forget_trouble(cluster);
+    pthread_cond_broadcast(&cluster->changed);
+    pthread_mutex_unlock(&cluster->lock);
+}
+
+/* Whether the topic, or a leader of a partition, is missing and may come. */
+static bool is_lacking(const struct topic *topic)
+{
+    if (topic->answers == 0 || (topic->error != 0 && error_may_pass(topic->error)))
+        return true;
+    if (topic->known && topic->partition_count < topic->sought_count)
+        return true;
+    for (int32_t i = 0; i < topic->partition_count; i++)
+        if (topic->leaders[i].node_id < 0)
+            return true;
+    return false;
+}
+
+/* Time until the next look for what is missing: an eighth of the time for which it has been missing.  A new
+ * leader is found at once, and a topic that never comes back costs next to nothing.  INT64_MAX: nothing is
+ * missing. */
+static int64_t look_pause_us(struct cluster *cluster)
+{
+    int64_t now_us = reactor_now_us(cluster->env.reactor), newest_us = 0, pause_us;
+    int64_t shortest_us = cluster->config->number[OPTION_RETRY] * 1000;
+    size_t cursor = 0;
+    struct str name;
+    void *value;
+
+    pthread_mutex_lock(&cluster->lock);
+    while (hashmap_next(cluster->topics, &cursor, &name, &value)) {
+        struct topic *topic = value;
+
+        if (!is_lacking(topic))
+            topic->lacking_since_us = 0;
+        else if (topic->lacking_since_us == 0)
+            topic->lacking_since_us = now_us;
+        if (topic->lacking_since_us > newest_us)
+            newest_us = topic->lacking_since_us;
+    }
+    pthread_mutex_unlock(&cluster->lock);
+    if (newest_us == 0)
+        return INT64_MAX;
+    pause_us = (now_us - newest_us) / 8;
+    if (pause_us > LOOK_PAUSE_MS_MAX * 1000)
+        pause_us = LOOK_PAUSE_MS_MAX * 1000;
+    return pause_us > shortest_us ? pause_us : shortest_us;
+}
+
+static void schedule_next(struct cluster *cluster, bool failed)
+{
+    const int64_t *options = cluster->config->number;
+    int64_t pause_us = options[OPTION_METADATA_AGE] * 1000,
+            look_us = failed ? INT64_MAX : look_pause_us(cluster);
+
+    if (!failed && !cluster->again) {
+        cluster->failures = 0;
+    } else {
+        pause_us = options[OPTION_RETRY] * 1000;
+        for (unsigned i = 0; i < cluster->failures && pause_us < options[OPTION_RETRY_MAX] * 1000; i++)
+            pause_us *= 2;
+        cluster->failures++;
+    }
+    if (look_us < pause_us)
+        pause_us = look_us;
+    if (!failed && atomic_load(&cluster->urgent))
+        pause_us = 0;
+    cluster->again = false;
+    reactor_arm(cluster->env.reactor, &cluster->refresh, reactor_now_us(cluster->env.reactor) + pause_us);
+}
+
+static void inquiry_done(struct exchange *exchange, const struct answer *answer)
+{
+    struct cluster *cluster = CONTAINER_OF(exchange, struct inquiry, exchange)->cluster;
+    struct arena *arena = arena_new(METADATA_ARENA_BYTES);
+    struct wire_reader reader = answer->reader;
+    struct metadata_response response;
+    bool failed = true;
+
+    cluster->refreshing = false;
+    if (answer->code == PST_ERR_NONE && arena != NULL &&
+        message_decode(&metadata_response_schema, answer->version, &reader, arena, &response) == PST_OK) {
+        apply_answer(cluster, &response);
+        failed = false;
+    }
+    arena_free(arena);
+    if (answer->code == PST_ERR_CLOSED && cluster->env.reactor->stop)
+        return;
+    schedule_next(cluster, failed);
+    if (!failed)
+        LIST_FOR_EACH (link, &cluster->listeners) {
+            struct cluster_listener *listener = CONTAINER_OF(link, struct cluster_listener, link);
+
+            listener->changed(listener);
+        }
+}
+
+static void inquiry_release(struct exchange *exchange)
+{
+    free(CONTAINER_OF(exchange, struct inquiry, exchange));
+}
+
+static void ask_now(struct cluster *cluster)
+{
+    int64_t now_us = reactor_now_us(cluster->env.reactor);
+    struct inquiry *inquiry = calloc(1, sizeof *inquiry);
+    struct node *node = cluster_any_node(cluster);
+    struct channel *channel = cluster_channel(cluster, node, CHANNEL_CONTROL);
+
+    cluster->last_asked_us = now_us;
+    if (inquiry == NULL || channel == NULL) {
+        free(inquiry);
+        schedule_next(cluster, true);
+        return;
+    }
+    reactor_disarm(cluster->env.reactor, &cluster->refresh);
+    inquiry->cluster = cluster;
+    inquiry->creating = choose_creating(cluster);
+    cluster->last_was_creating = inquiry->creating;
+    inquiry->exchange =
+        (struct exchange){.api_key = API_METADATA,
+                          .version_min = 1,
+                          .version_max = 12,
+                          .deadline_us = now_us + cluster->config->number[OPTION_REQUEST_TIMEOUT] * 1000,
+                          .encode = encode_inquiry,
+                          .done = inquiry_done,
+                          .release = inquiry_release};
+    cluster->refreshing = true;
+    channel_submit(channel, &inquiry->exchange);
+}
+
+static void refresh_due(struct timer *timer)
+{
+    struct cluster *cluster = CONTAINER_OF(timer, struct cluster, refresh);
+
+    if (!cluster->refreshing)
+        ask_now(cluster);
+}
+
+/* ---- life ---- */
+
+/* Whether nobody but the brokers themselves has given us this address. */
+static bool is_advertised(const struct cluster *cluster, const char *address)
+{
+    for (size_t i = 0; i < cluster->bootstrap_count; i++)
+        if (is_at(cluster->nodes[i]->host, cluster->nodes[i]->port, address))
+            return false;
+    return true;
+}
+
+static void note_trouble(struct channel_env *env, const char *address, int64_t failing_until_us,
+                         pst_err_t code, const char *text)
+{
+    struct cluster *cluster = CONTAINER_OF(env, struct cluster, env);
+    bool advertised = failing_until_us > 0 && is_advertised(cluster, address);
+    int64_t pauses_us =
+        2 * cluster->config->number[OPTION_RETRY_MAX] * 1000; /* of whoever needs the broker */
+
+    pthread_mutex_lock(&cluster->lock);
+    if (advertised || !cluster_lacks_broker(cluster)) { /* else what lasts counts for more */
+        forget_trouble(cluster);
+        if (advertised)
+            snprintf(cluster->trouble, sizeof cluster->trouble,
+                     "%.180s (the brokers' advertised.listeners name this address)", text);
+        else
+            snprintf(cluster->trouble, sizeof cluster->trouble, "%s", text);
+        cluster->trouble_code = error_is_refusal(code) ? code : PST_ERR_TRANSPORT;
+        cluster->unreachable = advertised ? strdup(address) : NULL;
+        cluster->unreachable_until_us = failing_until_us + pauses_us + PATIENCE_US;
+    }
+    pthread_cond_broadcast(&cluster->changed);
+    pthread_mutex_unlock(&cluster->lock);
+    if (error_is_refusal(code))
+        LIST_FOR_EACH (link, &cluster->listeners) {
+            struct cluster_listener *listener = CONTAINER_OF(link, struct cluster_listener, link);
+
+            listener->refused(listener, code, text);
+        }
+    cluster_refresh(cluster);
+}
+
+static void note_up(struct channel_env *env, const char *address)
+{
+    struct cluster *cluster = CONTAINER_OF(env, struct cluster, env);
+
+    if (cluster->unreachable == NULL || strcmp(cluster->unreachable, address) != 0)
+        return;
+    pthread_mutex_lock(&cluster->lock);
+    forget_trouble(cluster);
+    pthread_mutex_unlock(&cluster->lock);
+}
+
+pst_err_t cluster_trouble(struct cluster *cluster, struct pst_error *error)
+{
+    pst_err_t code = PST_ERR_NONE;
+
+    pthread_mutex_lock(&cluster->lock);
+    if (cluster->unreachable == NULL || cluster_lacks_broker(cluster))
+        code = cluster->trouble_code;
+    if (code != PST_ERR_NONE)
+        error_set(error, code, "%s", cluster->trouble);
+    pthread_mutex_unlock(&cluster->lock);
+    return code;
+}
+
+pst_err_t cluster_refusal(struct cluster *cluster, struct pst_error *error)
+{
+    pst_err_t code = PST_ERR_NONE;
+
+    pthread_mutex_lock(&cluster->lock);
+    if (cluster->unreachable == NULL && error_is_refusal(cluster->trouble_code))
+        code = error_set(error, cluster->trouble_code, "%s", cluster->trouble);
+    pthread_mutex_unlock(&cluster->lock);
+    return code;
+}
+
+pst_err_t cluster_open(struct cluster *cluster, struct pst_error *error)
+{
+    pthread_mutex_init(&cluster->lock, NULL);
+    monotonic_cond_init(&cluster->changed);
+    list_init(&cluster->listeners);
+    timer_init(&cluster->refresh, refresh_due);
+    cluster->wake.deliver = deliver_cluster_wake;
+    cluster->controller_id = -1;
+    cluster->env.on_trouble = note_trouble;
+    cluster->env.on_up = note_up;
+    cluster->topics = hashmap_new();
+    if (cluster->topics == NULL)
+        return error_set_code(error, PST_ERR_NO_MEMORY);
+    return add_bootstrap_nodes(cluster, error);
+}
+
+void cluster_close(struct cluster *cluster)
+{
+    size_t cursor = 0;
+    struct str name;
+    void *value;
+
+    for (size_t i = 0; i < cluster->node_count; i++)
+        node_free(cluster->nodes[i]);
+    free(cluster->nodes);
+    if (cluster->topics != NULL)
+        while (hashmap_next(cluster->topics, &cursor, &name, &value))
+            cluster_topic_free(value);
+    hashmap_free(cluster->topics);
+    free(cluster->cluster_id);
+    free(cluster->unreachable);
+    pthread_cond_destroy(&cluster->changed);
+    pthread_mutex_destroy(&cluster->lock);
+}

@@ -1,0 +1,367 @@
+#include "client/core/config.h"
+
+#include "common/compress.h"
+#include "protocol/link/address.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+enum option_type { NUMBER, BOOLEAN, CHOICE, TEXT, SECRET, ADDRESSES, ALIAS };
+
+struct option {
+    const char *key;
+    enum option_type type;
+    int64_t low;
+    int64_t high;
+    const char *preset;
+    const char *choices;
+    const char *doc;
+};
+
+#define OPTION(id, key, type, low, high, preset, choices, doc) {key, type, low, high, preset, choices, doc},
+static const struct option options[] = {
+#include "client/core/options.def"
+};
+#undef OPTION
+
+static int find_client_option(const char *key)
+{
+    for (int i = 0; i < OPTION_COUNT; i++)
+        if (strcmp(options[i].key, key) == 0)
+            return options[i].type == ALIAS ? find_client_option(options[i].choices) : i;
+    return -1;
+}
+
+const char *config_key(enum option_id id)
+{
+    return options[id].key;
+}
+
+/* Levenshtein distance of two short words, by rows. */
+#define KEY_LENGTH_MAX 64u
+
+static unsigned word_distance(const char *a, const char *b)
+{
+    unsigned row[KEY_LENGTH_MAX + 1];
+    size_t a_length = strlen(a), b_length = strlen(b);
+
+    if (a_length > KEY_LENGTH_MAX || b_length > KEY_LENGTH_MAX)
+        return UINT32_MAX;
+    for (size_t j = 0; j <= b_length; j++)
+        row[j] = (unsigned)j;
+    for (size_t i = 1; i <= a_length; i++) {
+        unsigned diagonal = row[0];
+
+        row[0] = (unsigned)i;
+        for (size_t j = 1; j <= b_length; j++) {
+            unsigned change = diagonal + (a[i - 1] != b[j - 1]);
+
+            diagonal = row[j];
+            if (row[j - 1] + 1 < change)
+                change = row[j - 1] + 1;
+            if (row[j] + 1 < change)
+                change = row[j] + 1;
+            row[j] = change;
+        }
+    }
+    return row[b_length];
+}
+
+/* What librdkafka, and so kcat, calls keys that have another name in Kafka and here. */
+static const char *const foreign_keys[][2] = {
+    {"auto.commit.enable", "enable.auto.commit"},
+    {"batch.num.messages", "batch.size"},
+    {"compression.codec", "compression.type"},
+    {"compression.level", "compression.gzip.level"},
+    {"fetch.message.max.bytes", "max.partition.fetch.bytes"},
+    {"fetch.wait.max.ms", "fetch.max.wait.ms"},
+    {"max.in.flight", "max.in.flight.requests.per.connection"},
+    {"message.max.bytes", "max.request.size"},
+    {"message.send.max.retries", "retries"},
+    {"message.timeout.ms", "delivery.timeout.ms"},
+    {"metadata.broker.list", "bootstrap.servers"},
+    {"queue.buffering.max.kbytes", "buffer.memory"},
+    {"queue.buffering.max.ms", "linger.ms"},
+    {"request.required.acks", "acks"},
+    {"socket.receive.buffer.bytes", "receive.buffer.bytes"},
+    {"socket.send.buffer.bytes", "send.buffer.bytes"},
+    {"socket.timeout.ms", "request.timeout.ms"},
+    {"topic.metadata.refresh.interval.ms", "metadata.max.age.ms"},
+};
+
+/* NULL: no key is similar. */
+static const char *nearest_key(const char *key)
+{
+    unsigned best = UINT32_MAX;
+    const char *nearest = options[0].key;
+
+    for (size_t i = 0; i < sizeof foreign_keys / sizeof foreign_keys[0]; i++)
+        if (strcmp(key, foreign_keys[i][0]) == 0)
+            return foreign_keys[i][1];
+
+    for (int i = 0; i < OPTION_COUNT; i++) {
+        unsigned distance = word_distance(key, options[i].key);
+
+        if (distance < best) {
+            best = distance;
+            nearest = options[i].key;
+        }
+    }
+    return best <= 2 + strlen(key) / 4 ? nearest : NULL;
+}
+
+/* The place of `value` in a comma-separated list, and how it is written there; -1: not in it. */
+static int64_t choice_index(const char *choices, const char *value, struct str *ret)
+{
+    size_t length = strlen(value);
+    int64_t index = 0;
+
+    for (const char *at = choices; at != NULL; index++) {
+        const char *comma = strchr(at, ',');
+
+        *ret = comma == NULL ? str_of(at) : str_of_bytes(at, (size_t)(comma - at));
+        if (ret->length == length && strncasecmp(at, value, length) == 0)
+            return index;
+        at = comma == NULL ? NULL : comma + 1;
+    }
+    return -1;
+}
+
+static pst_err_t check_addresses(const struct option *option, const char *value, struct pst_error *error)
+{
+    const char *at = value;
+    struct address address;
+    bool any = false;
+
+    for (; address_next(&at, &address); any = true) {
+        if (address.port == 0)
+            return error_set(error, PST_ERR_INVALID_CONFIG, "%s: \"%.*s\" is not host:port", option->key,
+                             STR_FORMAT(address.text));
+    }
+    return any || value[0] == '\0'
+               ? PST_ERR_NONE
+               : error_set(error, PST_ERR_INVALID_CONFIG, "%s=%s names nobody", option->key, value);
+}
+
+/* ret_text: the value as it is written in options.def, if it is there. */
+static pst_err_t parse_value(const struct option *option, const char *value, int64_t *ret,
+                             struct str *ret_text, struct pst_error *error)
+{
+    int64_t number = 0;
+
+    *ret_text = str_of(value);
+
+    switch (option->type) {
+    case NUMBER:
+        if (!str_parse_i64(str_of(value), &number) || number < option->low || number > option->high)
+            return error_set(error, PST_ERR_INVALID_CONFIG, "%s=%s: must be a number from %lld to %lld",
+                             option->key, value, (long long)option->low, (long long)option->high);
+        break;
+    case BOOLEAN:
+        if (strcasecmp(value, "true") != 0 && strcasecmp(value, "false") != 0)
+            return error_set(error, PST_ERR_INVALID_CONFIG, "%s=%s: must be true or false", option->key,
+                             value);
+        number = strcasecmp(value, "true") == 0;
+        break;
+    case CHOICE:
+        number = choice_index(option->choices, value, ret_text);
+        if (number < 0)
+            return error_set(error, PST_ERR_INVALID_CONFIG, "%s=%s: must be one of %s", option->key, value,
+                             option->choices);
+        break;
+    case ADDRESSES:
+        if (check_addresses(option, value, error) != PST_ERR_NONE)
+            return PST_ERR_INVALID_CONFIG;
+        break;
+    case TEXT:
+    case SECRET:
+    case ALIAS:
+        break;
+    }
+    *ret = number;
+    return PST_ERR_NONE;
+}
+
+static void free_value(struct pst_config *config, int index)
+{
+    if (options[index].type == SECRET && config->text[index] != NULL)
+        explicit_bzero(config->text[index], strlen(config->text[index]));
+    free(config->text[index]);
+}
+
+struct pst_config *pst_config_new(void)
+{
+    struct pst_config *config = calloc(1, sizeof *config);
+    struct str ignored;
+
+    if (config == NULL)
+        return NULL;
+    for (int i = 0; i < OPTION_COUNT; i++) {
+        config->text[i] = strdup(options[i].preset);
+        if (config->text[i] == NULL ||
+            parse_value(&options[i], options[i].preset, &config->number[i], &ignored, NULL) != PST_ERR_NONE) {
+            pst_config_free(config);
+            return NULL;
+        }
+    }
+    return config;
+}
+
+void pst_config_free(struct pst_config *config)
+{
+    if (config == NULL)
+        return;
+    for (int i = 0; i < OPTION_COUNT; i++)
+        free_value(config, i);
+    free(config);
+}
+
+pst_err_t pst_config_set(struct pst_config *config, const char *key, const char *value,
+                         struct pst_error *error)
+{
+    struct str written;
+    int64_t number;
+    pst_err_t code;
+    char *text;
+    int index;
+
+    if (config == NULL || key == NULL || value == NULL)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "config, key and value must be given");
+    index = find_client_option(key);
+    if (index < 0 && nearest_key(key) == NULL)
+        return error_set(error, PST_ERR_INVALID_CONFIG, "no configuration key \"%s\"", key);
+    if (index < 0)
+        return error_set(error, PST_ERR_INVALID_CONFIG, "no configuration key \"%s\"; the nearest is %s", key,
+                         nearest_key(key));
+    code = parse_value(&options[index], value, &number, &written, error);
+    if (code != PST_ERR_NONE)
+        return code;
+    text = str_dup(written);
+    if (text == NULL)
+        return error_set_code(error, PST_ERR_NO_MEMORY);
+    free_value(config, index);
+    config->text[index] = text;
+    config->number[index] = number;
+    config->given[index] = true;
+    return PST_ERR_NONE;
+}
+
+const char *pst_config_get(const struct pst_config *config, const char *key)
+{
+    int index = config == NULL || key == NULL ? -1 : find_client_option(key);
+
+    return index < 0 ? NULL : config->text[index];
+}
+
+bool pst_config_describe(size_t index, const char **ret_key, const char **ret_default, const char **ret_doc)
+{
+    if (index >= OPTION_COUNT)
+        return false;
+    if (ret_key != NULL)
+        *ret_key = options[index].key;
+    if (ret_default != NULL)
+        *ret_default = options[index].preset;
+    if (ret_doc != NULL)
+        *ret_doc = options[index].doc;
+    return true;
+}
+
+int16_t config_acks(const struct pst_config *config)
+{
+    static const int16_t acks[] = {-1, -1, 0, 1};
+
+    return acks[config->number[OPTION_ACKS]];
+}
+
+/* What idempotence needs of other keys; NULL: all there. */
+static const char *idempotence_obstacle(const struct pst_config *config)
+{
+    if (config_acks(config) != -1)
+        return "acks=all";
+    if (config->number[OPTION_RETRIES] == 0)
+        return "retries above 0";
+    if (config->number[OPTION_MAX_IN_FLIGHT] > 5)
+        return "max.in.flight.requests.per.connection of at most 5";
+    return NULL;
+}
+
+/* A first pause above the longest one: whichever was set counts, of two that were the longest. */
+static void settle_pauses(struct pst_config *config, enum option_id first, enum option_id longest)
+{
+    if (config->number[first] <= config->number[longest])
+        return;
+    if (config->given[longest])
+        config->number[first] = config->number[longest];
+    else
+        config->number[longest] = config->number[first];
+}
+
+static pst_err_t settle_consumer(struct pst_config *config, struct pst_error *error)
+{
+    if (config->number[OPTION_GROUP_PROTOCOL] == 0 &&
+        config->number[OPTION_HEARTBEAT_INTERVAL] >= config->number[OPTION_SESSION_TIMEOUT])
+        return error_set(error, PST_ERR_INVALID_CONFIG,
+                         "heartbeat.interval.ms (%lld) must be lower than session.timeout.ms (%lld)",
+                         (long long)config->number[OPTION_HEARTBEAT_INTERVAL],
+                         (long long)config->number[OPTION_SESSION_TIMEOUT]);
+    if (config->number[OPTION_FETCH_MIN_BYTES] > config->number[OPTION_FETCH_MAX_BYTES])
+        config->number[OPTION_FETCH_MIN_BYTES] = config->number[OPTION_FETCH_MAX_BYTES];
+    return PST_ERR_NONE;
+}
+
+static pst_err_t settle_config(struct pst_config *config, struct pst_error *error)
+{
+    const char *obstacle = idempotence_obstacle(config);
+    int64_t needed_ms = config->number[OPTION_LINGER] + config->number[OPTION_REQUEST_TIMEOUT];
+
+    if (config->text[OPTION_BOOTSTRAP][0] == '\0')
+        return error_set(error, PST_ERR_INVALID_CONFIG, "bootstrap.servers is not set");
+    if (config->text[OPTION_TRANSACTIONAL_ID][0] != '\0' && config->number[OPTION_IDEMPOTENCE] == 0)
+        return error_set(error, PST_ERR_INVALID_CONFIG, "transactional.id needs enable.idempotence=true");
+    if (config->number[OPTION_IDEMPOTENCE] && obstacle != NULL) {
+        if (config->given[OPTION_IDEMPOTENCE] || config->text[OPTION_TRANSACTIONAL_ID][0] != '\0')
+            return error_set(
+                error, PST_ERR_INVALID_CONFIG, "%s needs %s",
+                config->given[OPTION_IDEMPOTENCE] ? "enable.idempotence=true" : "transactional.id", obstacle);
+        config->number[OPTION_IDEMPOTENCE] = 0;
+    }
+    if (config->number[OPTION_DELIVERY_TIMEOUT] < needed_ms) {
+        if (config->given[OPTION_DELIVERY_TIMEOUT])
+            return error_set(error, PST_ERR_INVALID_CONFIG,
+                             "delivery.timeout.ms must be at least linger.ms + request.timeout.ms (%lld)",
+                             (long long)needed_ms);
+        config->number[OPTION_DELIVERY_TIMEOUT] = needed_ms;
+    }
+    settle_pauses(config, OPTION_RETRY, OPTION_RETRY_MAX);
+    settle_pauses(config, OPTION_RECONNECT, OPTION_RECONNECT_MAX);
+    settle_pauses(config, OPTION_SETUP_TIMEOUT, OPTION_SETUP_TIMEOUT_MAX);
+    return settle_consumer(config, error);
+}
+
+pst_err_t config_settle(const struct pst_config *config, struct pst_config **ret, struct pst_error *error)
+{
+    struct pst_config *copy = calloc(1, sizeof *copy);
+    pst_err_t code = PST_ERR_NO_MEMORY;
+
+    if (copy == NULL)
+        return error_set_code(error, PST_ERR_NO_MEMORY);
+    memcpy(copy->number, config->number, sizeof copy->number);
+    memcpy(copy->given, config->given, sizeof copy->given);
+    for (int i = 0; i < OPTION_COUNT; i++) {
+        copy->text[i] = strdup(config->text[i]);
+        if (copy->text[i] == NULL) {
+            error_set_code(error, code);
+            goto fail;
+        }
+    }
+    code = settle_config(copy, error);
+    if (code != PST_ERR_NONE)
+        goto fail;
+    *ret = copy;
+    return PST_ERR_NONE;
+
+fail:
+    pst_config_free(copy);
+    return code;
+}

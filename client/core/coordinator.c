@@ -1,0 +1,115 @@
+#include "client/core/coordinator.h"
+
+#include "msg/find_coordinator.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+#include <stdlib.h>
+
+struct seek {
+    struct request request;
+    struct coordinator *coordinator;
+};
+
+static struct coordinator *sought_coordinator(struct request *request)
+{
+    return CONTAINER_OF(request, struct seek, request)->coordinator;
+}
+
+static void seek_later(struct coordinator *coordinator)
+{
+    const int64_t *options = coordinator->client->config->number;
+    int64_t pause_ms = options[OPTION_RETRY];
+
+    for (unsigned i = 0; i < coordinator->failures && pause_ms < options[OPTION_RETRY_MAX]; i++)
+        pause_ms *= 2;
+    coordinator->failures++;
+    coordinator->seek_at_us = client_now_us(coordinator->client) + pause_ms * 1000;
+}
+
+static bool fill_find_coordinator(struct request *request, int16_t version, struct arena *arena,
+                                  void *message)
+{
+    const struct coordinator *coordinator = sought_coordinator(request);
+    struct find_coordinator_request *it = message;
+
+    if (version >= 1)
+        it->key_type = (int8_t)coordinator->kind;
+    if (version < 4) {
+        it->key = str_of(coordinator->key);
+        return true;
+    }
+    it->coordinator_keys = arena_array(arena, 1, sizeof *it->coordinator_keys);
+    if (it->coordinator_keys == NULL)
+        return false;
+    it->coordinator_keys[0] = str_of(coordinator->key);
+    it->coordinator_keys_count = 1;
+    return true;
+}
+
+static void find_coordinator_answered(struct request *request, pst_err_t code, const char *text,
+                                      const void *response)
+{
+    struct coordinator *coordinator = sought_coordinator(request);
+    const struct find_coordinator_response *answer = response;
+    int32_t id = -1;
+
+    coordinator->seeking = false;
+    if (code == PST_ERR_NONE && request->exchange.version < 4) {
+        code = answer->error_code;
+        id = answer->node_id;
+    } else if (code == PST_ERR_NONE) {
+        code = answer->coordinators_count == 1 ? answer->coordinators[0].error_code : PST_ERR_BAD_RESPONSE;
+        id = code == PST_ERR_NONE ? answer->coordinators[0].node_id : -1;
+    }
+    if (code == PST_ERR_NONE) {
+        coordinator->node = cluster_node(&coordinator->client->cluster, id);
+        coordinator->failures = 0;
+        if (coordinator->node == NULL)
+            cluster_refresh(&coordinator->client->cluster);
+    }
+    if (coordinator->node == NULL)
+        seek_later(coordinator);
+    if (error_may_pass(code) || code == PST_ERR_CLOSED)
+        code = PST_ERR_NONE;
+    coordinator->answered(coordinator, code, response == NULL ? text : pst_err_text(code));
+}
+
+static void free_seek(struct request *request)
+{
+    free(CONTAINER_OF(request, struct seek, request));
+}
+
+void coordinator_seek(struct coordinator *coordinator)
+{
+    struct cluster *cluster = &coordinator->client->cluster;
+    struct seek *seek;
+
+    if (coordinator->seeking || coordinator->node != NULL ||
+        client_now_us(coordinator->client) < coordinator->seek_at_us)
+        return;
+    seek = calloc(1, sizeof *seek);
+    if (seek == NULL) {
+        seek_later(coordinator);
+        return;
+    }
+    seek->coordinator = coordinator;
+    seek->request = (struct request){.api_key = API_FIND_COORDINATOR,
+                                     .version_min = coordinator->kind == COORDINATES_GROUP ? 0 : 1,
+                                     .version_max = 6,
+                                     .schema = &find_coordinator_request_schema,
+                                     .response_schema = &find_coordinator_response_schema,
+                                     .fill = fill_find_coordinator,
+                                     .answered = find_coordinator_answered,
+                                     .free_request = free_seek};
+    coordinator->seeking = true;
+    request_send(coordinator->client, &seek->request,
+                 cluster_channel(cluster, cluster_any_node(cluster), CHANNEL_CONTROL), coordinator->under_way,
+                 client_option(coordinator->client, OPTION_REQUEST_TIMEOUT));
+}
+
+bool coordinator_is_to_blame(pst_err_t code)
+{
+    return code == KAFKA_NOT_COORDINATOR || code == KAFKA_COORDINATOR_NOT_AVAILABLE ||
+           code == PST_ERR_TRANSPORT || code == PST_ERR_TIMED_OUT;
+}

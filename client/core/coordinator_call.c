@@ -1,0 +1,123 @@
+#include "client/core/coordinator_call.h"
+
+#include "msg/find_coordinator.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+static const char *const kinds[] = {"group", "transactional.id"};
+
+struct finding {
+    struct find_coordinator_request request; /* first: shape gets it */
+    struct str key;
+    enum coordinator_kind kind;
+};
+
+static void shape_finding(void *request, int16_t version)
+{
+    struct finding *finding = request;
+
+    finding->request.key_type = version < 1 ? 0 : (int8_t)finding->kind;
+    finding->request.key = version < 4 ? finding->key : STR_LITERAL("");
+    finding->request.coordinator_keys = &finding->key;
+    finding->request.coordinator_keys_count = version < 4 ? 0 : 1;
+}
+
+/* One attempt. */
+static pst_err_t ask_coordinator(struct pst_client *client, const struct coordinator_call *it,
+                                 int64_t deadline_us, int32_t *ret_broker, struct pst_error *error)
+{
+    struct finding finding = {.key = str_of(it->key), .kind = it->kind};
+    struct call call = {.target = CALL_ANY,
+                        .api_key = API_FIND_COORDINATOR,
+                        .version_min = it->kind == COORDINATES_GROUP ? 0 : 1,
+                        .version_max = 6,
+                        .request_schema = &find_coordinator_request_schema,
+                        .request = &finding,
+                        .shape = shape_finding,
+                        .response_schema = &find_coordinator_response_schema,
+                        .deadline_us = deadline_us};
+    const struct find_coordinator_response *answer;
+    struct str words = str_null();
+    struct reply reply;
+    pst_err_t code;
+
+    message_init(&find_coordinator_request_schema, &finding.request);
+    code = call_send(client, &call, &reply, error);
+    if (code != PST_ERR_NONE)
+        return code;
+    answer = reply.message;
+    if (reply.version < 4) {
+        code = answer->error_code;
+        words = answer->error_message;
+        *ret_broker = answer->node_id;
+    } else if (answer->coordinators_count != 1) {
+        code = PST_ERR_BAD_RESPONSE;
+    } else {
+        code = answer->coordinators[0].error_code;
+        words = answer->coordinators[0].error_message;
+        *ret_broker = answer->coordinators[0].node_id;
+    }
+    if (code != PST_ERR_NONE)
+        error_set(error, code, "%s %.100s: %.*s", kinds[it->kind], it->key,
+                  words.length > 0 ? (int)words.length : 1000,
+                  words.length > 0 ? words.at : pst_err_text(code));
+    reply_free(&reply);
+    return code;
+}
+
+static bool coordinator_trouble_passes(pst_err_t code)
+{
+    return coordinator_is_to_blame(code) || code == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
+           code == KAFKA_CONCURRENT_TRANSACTIONS;
+}
+
+/* One attempt: the reply is good when this returns 0. */
+static pst_err_t try_coordinator(struct pst_client *client, struct coordinator_call *it, struct reply *ret,
+                                 struct pst_error *error)
+{
+    pst_err_t code = PST_ERR_NONE;
+
+    it->call.broker = it->remembered != NULL ? *it->remembered : -1;
+    if (it->call.broker < 0)
+        code = ask_coordinator(client, it, it->call.deadline_us, &it->call.broker, error);
+    if (code == PST_ERR_NONE)
+        code = call_send(client, &it->call, ret, error);
+    if (code != PST_ERR_NONE)
+        return code;
+    code = it->error_of(ret->message, ret->version);
+    if (!coordinator_trouble_passes(code))
+        return PST_ERR_NONE;
+    reply_free(ret);
+    return error_set(error, code, "%s %.100s: %s", kinds[it->kind], it->key, pst_err_text(code));
+}
+
+pst_err_t coordinator_call_send(struct pst_client *client, struct coordinator_call *it, int64_t deadline_us,
+                                struct reply *ret, int32_t *ret_coordinator, struct pst_error *error)
+{
+    struct pst_error why = {0};
+
+    it->call.target = CALL_BROKER;
+    for (unsigned attempt = 0;; attempt++) {
+        int64_t patience_ms = client_option(client, OPTION_REQUEST_TIMEOUT);
+        pst_err_t code;
+
+        /* it may have moved while it is silent */
+        it->call.deadline_us = call_deadline_us(client, patience_ms);
+        if (it->call.deadline_us > deadline_us)
+            it->call.deadline_us = deadline_us;
+        code = try_coordinator(client, it, ret, &why);
+        if (it->remembered != NULL)
+            *it->remembered = coordinator_is_to_blame(code) ? -1 : it->call.broker;
+        if (code == PST_ERR_NONE) {
+            if (ret_coordinator != NULL)
+                *ret_coordinator = it->call.broker;
+            return code;
+        }
+        if (!coordinator_trouble_passes(code) ||
+            (code == PST_ERR_TIMED_OUT && it->call.deadline_us == deadline_us))
+            return error_set(error, code, "%s", why.text);
+        code = call_pause(client, attempt, deadline_us, why.text, error);
+        if (code != PST_ERR_NONE)
+            return code;
+    }
+}

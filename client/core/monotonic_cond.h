@@ -1,0 +1,31 @@
+/* Conditions whose deadlines are times of the monotonic clock, as everywhere in the client: setting the
+ * system's clock neither ends a wait nor prolongs it. */
+#ifndef PENSTOCK_CLIENT_CORE_MONOTONIC_COND_H
+#define PENSTOCK_CLIENT_CORE_MONOTONIC_COND_H
+
+#include <pthread.h>
+#include <stdint.h>
+#include <time.h>
+
+static inline void monotonic_cond_init(pthread_cond_t *cond)
+{
+    pthread_condattr_t attributes;
+
+    pthread_condattr_init(&attributes);
+    pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
+    pthread_cond_init(cond, &attributes);
+    pthread_condattr_destroy(&attributes);
+}
+
+/* With the lock.  May return early, as pthread_cond_wait.  INT64_MAX: no deadline. */
+static inline void monotonic_cond_wait(pthread_cond_t *cond, pthread_mutex_t *lock, int64_t deadline_us)
+{
+    struct timespec until = {.tv_sec = deadline_us / 1000000, .tv_nsec = deadline_us % 1000000 * 1000};
+
+    if (deadline_us == INT64_MAX)
+        pthread_cond_wait(cond, lock);
+    else
+        pthread_cond_timedwait(cond, lock, &until);
+}
+
+#endif

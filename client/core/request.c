@@ -1,0 +1,89 @@
+#include "client/core/request.h"
+
+#define REQUEST_ARENA_BYTES ((size_t)256 * 1024 * 1024)
+
+static struct request *request_of_exchange(struct exchange *exchange)
+{
+    return CONTAINER_OF(exchange, struct request, exchange);
+}
+
+static enum pst_status encode(struct exchange *exchange, int16_t version, struct buf *out)
+{
+    struct request *request = request_of_exchange(exchange);
+    struct arena *arena = arena_new(REQUEST_ARENA_BYTES);
+    void *message = arena == NULL ? NULL : arena_alloc_zero(arena, message_struct_size(request->schema));
+    enum pst_status status = PST_NOMEM;
+
+    if (message != NULL) {
+        message_init(request->schema, message);
+        if (request->fill(request, version, arena, message))
+            status = message_encode(request->schema, version, message, out);
+    }
+    arena_free(arena);
+    return status;
+}
+
+static void request_done(struct exchange *exchange, const struct answer *answer)
+{
+    struct request *request = request_of_exchange(exchange);
+    struct wire_reader reader = answer->reader;
+    struct arena *arena;
+    void *response;
+
+    list_remove(&request->link);
+    if (answer->code != PST_ERR_NONE) {
+        request->answered(request, error_is_refusal(answer->code) ? PST_ERR_TRANSPORT : answer->code,
+                          answer->text, NULL);
+        return;
+    }
+    arena = arena_new(REQUEST_ARENA_BYTES);
+    response = arena == NULL ? NULL : arena_alloc_zero(arena, message_struct_size(request->response_schema));
+    if (response == NULL)
+        request->answered(request, PST_ERR_NO_MEMORY, pst_err_text(PST_ERR_NO_MEMORY), NULL);
+    else if (message_decode(request->response_schema, answer->version, &reader, arena, response) != PST_OK)
+        request->answered(request, PST_ERR_BAD_RESPONSE, pst_err_text(PST_ERR_BAD_RESPONSE), NULL);
+    else
+        request->answered(request, PST_ERR_NONE, "", response);
+    arena_free(arena);
+}
+
+static void release_request(struct exchange *exchange)
+{
+    struct request *request = request_of_exchange(exchange);
+
+    request->free_request(request);
+}
+
+void request_send(struct pst_client *client, struct request *request, struct channel *channel,
+                  struct list *under_way, int64_t timeout_ms)
+{
+    list_init(&request->link);
+    request->channel = channel;
+    request->exchange = (struct exchange){.api_key = request->api_key,
+                                          .version_min = request->version_min,
+                                          .version_max = request->version_max,
+                                          .deadline_us = client_now_us(client) + timeout_ms * 1000,
+                                          .encode = encode,
+                                          .done = request_done,
+                                          .release = release_request};
+    list_init(&request->exchange.link);
+    if (channel == NULL) {
+        request->answered(request, PST_ERR_NO_MEMORY, pst_err_text(PST_ERR_NO_MEMORY), NULL);
+        request->free_request(request);
+        return;
+    }
+    list_push_back(under_way, &request->link);
+    channel_submit(channel, &request->exchange);
+}
+
+void request_withdraw(struct request *request)
+{
+    list_remove(&request->link);
+    channel_withdraw(request->channel, &request->exchange);
+}
+
+void request_withdraw_all(struct list *under_way)
+{
+    while (!list_is_empty(under_way))
+        request_withdraw(CONTAINER_OF(under_way->next, struct request, link));
+}

@@ -1,0 +1,379 @@
+#include "client/core/security.h"
+
+#include "common/os/file_ops.h"
+#include "protocol/link/address.h"
+
+#include <openssl/crypto.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#define PEM_BYTES_MAX    (4u * 1024u * 1024u)
+#define REASON_BYTES_MAX 1000u
+#define JAAS_ARENA_BYTES (64u * 1024u)
+
+#define OPTION_NONE      OPTION_COUNT
+
+static const char *setting_text(const struct pst_config *config, enum option_id id)
+{
+    return id == OPTION_NONE ? "" : config->text[id];
+}
+
+static bool is_encrypted(const struct pst_config *config)
+{
+    return (config->number[OPTION_SECURITY_PROTOCOL] & 1) != 0; /* SSL, SASL_SSL */
+}
+
+static bool logs_in(const struct pst_config *config)
+{
+    return config->number[OPTION_SECURITY_PROTOCOL] >= 2; /* SASL_PLAINTEXT, SASL_SSL */
+}
+
+pst_err_t security_pick(const struct pst_config *config, const enum option_id *ids, size_t count,
+                        enum option_id *ret, struct pst_error *error)
+{
+    *ret = OPTION_NONE;
+    for (size_t i = 0; i < count; i++) {
+        if (config->text[ids[i]][0] == '\0')
+            continue;
+        if (*ret != OPTION_NONE)
+            return error_set(error, PST_ERR_INVALID_CONFIG, "%s and %s are both set: keep one of them",
+                             config_key(*ret), config_key(ids[i]));
+        *ret = ids[i];
+    }
+    return PST_ERR_NONE;
+}
+
+/* ---- encryption ---- */
+
+/* The text of a setting that is PEM, or names a file of it.  Wipe and free it. */
+static pst_err_t read_pem(const struct pst_config *config, enum option_id id, char **ret,
+                          struct pst_error *error)
+{
+    bool is_file = id == OPTION_CERTIFICATE_LOCATION || id == OPTION_KEY_LOCATION;
+    enum pst_status status;
+    size_t length;
+
+    if (!is_file) {
+        *ret = strdup(setting_text(config, id));
+        return *ret == NULL ? error_set_code(error, PST_ERR_NO_MEMORY) : PST_ERR_NONE;
+    }
+    status = file_read_all(config->text[id], PEM_BYTES_MAX, ret, &length);
+    return status == PST_OK ? PST_ERR_NONE
+                            : error_set(error, PST_ERR_INVALID_CONFIG, "%s: %s cannot be read: %s",
+                                        config_key(id), config->text[id], pst_status_text(status));
+}
+
+static void wipe(char *text)
+{
+    if (text != NULL)
+        OPENSSL_cleanse(text, strlen(text));
+    free(text);
+}
+
+/* tls.h tells what is wrong with a store by Java's names of the settings; here are those that were set. */
+static void name_settings(struct str reason, const char *java_name, enum option_id id, enum option_id other,
+                          struct pst_error *error)
+{
+    size_t length = strlen(java_name);
+
+    if (id == OPTION_NONE || reason.length < length || memcmp(reason.at, java_name, length) != 0)
+        return;
+    error_set(error, PST_ERR_INVALID_CONFIG, "%s%s%s%.*s", config_key(id), other == OPTION_NONE ? "" : ", ",
+              other == OPTION_NONE ? "" : config_key(other), (int)(reason.length - length),
+              reason.at + length);
+}
+
+struct tls_picks {
+    enum option_id trust;
+    enum option_id certificate;
+    enum option_id key;
+    char *certificate_text;
+    char *key_text;
+};
+
+static pst_err_t pick_trust(const struct pst_config *config, struct tls_picks *picks, struct tls_store *store,
+                            struct pst_error *error)
+{
+    static const enum option_id ids[] = {OPTION_CA_LOCATION, OPTION_CA_PEM, OPTION_TRUSTSTORE_LOCATION,
+                                         OPTION_TRUSTSTORE_CERTIFICATES};
+    pst_err_t code = security_pick(config, ids, sizeof ids / sizeof ids[0], &picks->trust, error);
+    const char *value = setting_text(config, picks->trust);
+
+    if (picks->trust == OPTION_CA_LOCATION && strcmp(value, "probe") == 0)
+        return code; /* the system's, as without it */
+    store->type = config->text[OPTION_TRUSTSTORE_TYPE];
+    store->password = config->text[OPTION_TRUSTSTORE_PASSWORD];
+    if (picks->trust == OPTION_CA_LOCATION || picks->trust == OPTION_TRUSTSTORE_LOCATION)
+        store->location = value;
+    else
+        store->certificates = value;
+    return code;
+}
+
+static pst_err_t pick_keys(const struct pst_config *config, struct tls_picks *picks, struct tls_store *store,
+                           struct pst_error *error)
+{
+    static const enum option_id certificates[] = {OPTION_CERTIFICATE_LOCATION, OPTION_CERTIFICATE_PEM,
+                                                  OPTION_KEYSTORE_CHAIN, OPTION_KEYSTORE_LOCATION};
+    static const enum option_id keys[] = {OPTION_KEY_LOCATION, OPTION_KEY_PEM, OPTION_KEYSTORE_KEY,
+                                          OPTION_KEYSTORE_LOCATION};
+    pst_err_t code = security_pick(config, certificates, 4, &picks->certificate, error);
+
+    if (code == PST_ERR_NONE)
+        code = security_pick(config, keys, 4, &picks->key, error);
+    if (code != PST_ERR_NONE || (picks->certificate == OPTION_NONE && picks->key == OPTION_NONE))
+        return code;
+    store->type = config->text[OPTION_KEYSTORE_TYPE];
+    store->key_password = config->text[OPTION_KEY_PASSWORD];
+    if (picks->key == OPTION_KEYSTORE_LOCATION) {
+        store->location = config->text[OPTION_KEYSTORE_LOCATION];
+        store->password = config->text[OPTION_KEYSTORE_PASSWORD];
+        return code;
+    }
+    if (picks->certificate == OPTION_NONE)
+        return error_set(error, PST_ERR_INVALID_CONFIG, "%s needs ssl.certificate.location beside it",
+                         config_key(picks->key));
+    if (picks->key == OPTION_NONE)
+        return error_set(error, PST_ERR_INVALID_CONFIG, "%s needs ssl.key.location beside it",
+                         config_key(picks->certificate));
+    code = read_pem(config, picks->certificate, &picks->certificate_text, error);
+    if (code == PST_ERR_NONE)
+        code = read_pem(config, picks->key, &picks->key_text, error);
+    store->certificates = picks->certificate_text;
+    store->key = picks->key_text;
+    return code;
+}
+
+static pst_err_t open_tls(const struct pst_config *config, struct tls_context **ret, struct pst_error *error)
+{
+    struct tls_settings settings = {
+        .crl_location = config->text[OPTION_CRL_LOCATION],
+        .protocols = config->text[OPTION_TLS_PROTOCOLS],
+        .cipher_suites = config->text[OPTION_CIPHER_SUITES],
+        .any_host = config->number[OPTION_ENDPOINT_CHECK] != 0,
+        .any_certificate = config->number[OPTION_VERIFY] == 0,
+    };
+    struct tls_picks picks = {0};
+    enum pst_status status;
+    struct buf reason;
+    pst_err_t code;
+
+    if (settings.any_certificate && config->given[OPTION_ENDPOINT_CHECK] && !settings.any_host)
+        return error_set(error, PST_ERR_INVALID_CONFIG,
+                         "ssl.endpoint.identification.algorithm=https contradicts "
+                         "enable.ssl.certificate.verification=false");
+    if (settings.any_certificate && settings.crl_location[0] != '\0')
+        return error_set(error, PST_ERR_INVALID_CONFIG,
+                         "ssl.crl.location contradicts enable.ssl.certificate.verification=false");
+    code = pick_trust(config, &picks, &settings.trust, error);
+    if (code == PST_ERR_NONE)
+        code = pick_keys(config, &picks, &settings.keys, error);
+    if (code == PST_ERR_NONE) {
+        buf_init(&reason, REASON_BYTES_MAX);
+        status = tls_context_new(&settings, ret, &reason);
+        if (status != PST_OK)
+            code = status == PST_NOMEM
+                       ? error_set_code(error, PST_ERR_NO_MEMORY)
+                       : error_set(error, PST_ERR_INVALID_CONFIG, "%.*s", STR_FORMAT(buf_view(&reason)));
+        if (code == PST_ERR_INVALID_CONFIG) {
+            name_settings(buf_view(&reason), "ssl.truststore.location", picks.trust, OPTION_NONE, error);
+            name_settings(buf_view(&reason), "ssl.truststore.certificates", picks.trust, OPTION_NONE, error);
+            name_settings(buf_view(&reason), "ssl.keystore.key with ssl.keystore.certificate.chain",
+                          picks.key, picks.certificate, error);
+        }
+        buf_free(&reason);
+    }
+    wipe(picks.key_text);
+    free(picks.certificate_text);
+    return code;
+}
+
+/* ---- login ---- */
+
+struct user {
+    const char *name;
+    const char *password;
+};
+
+pst_err_t security_read_jaas(const struct pst_config *config, struct arena *arena, struct jaas_module *ret,
+                             struct pst_error *error)
+{
+    enum pst_status status;
+    struct buf reason;
+
+    *ret = (struct jaas_module){0};
+    if (config->text[OPTION_JAAS][0] == '\0')
+        return PST_ERR_NONE;
+    buf_init(&reason, REASON_BYTES_MAX);
+    status = jaas_parse(str_of(config->text[OPTION_JAAS]), arena, ret, &reason);
+    if (status != PST_OK)
+        error_set(error, PST_ERR_INVALID_CONFIG, "sasl.jaas.config: %.*s", STR_FORMAT(buf_view(&reason)));
+    buf_free(&reason);
+    if (status == PST_NOMEM)
+        return error_set_code(error, PST_ERR_NO_MEMORY);
+    return status == PST_OK ? PST_ERR_NONE : PST_ERR_INVALID_CONFIG;
+}
+
+/* User and password as Java's clients have them. */
+static pst_err_t read_java_user(const struct pst_config *config, struct arena *arena, struct user *ret,
+                                struct pst_error *error)
+{
+    static const char *const modules[] = {"org.apache.kafka.common.security.plain.PlainLoginModule",
+                                          "org.apache.kafka.common.security.scram.ScramLoginModule"};
+    struct jaas_module module;
+    pst_err_t code = security_read_jaas(config, arena, &module, error);
+
+    if (code != PST_ERR_NONE)
+        return code;
+    if (!str_equal_text(module.class_name, modules[0]) && !str_equal_text(module.class_name, modules[1]))
+        return error_set(error, PST_ERR_INVALID_CONFIG,
+                         "sasl.jaas.config: %.*s does not fit sasl.mechanism=%s: take %s or %s",
+                         STR_FORMAT(module.class_name), config->text[OPTION_MECHANISM], modules[0],
+                         modules[1]);
+    ret->name = arena_str_dup(arena, jaas_option(&module, "username"));
+    ret->password = arena_str_dup(arena, jaas_option(&module, "password"));
+    return PST_ERR_NONE;
+}
+
+static pst_err_t find_user(const struct pst_config *config, struct arena *arena, struct user *ret,
+                           struct pst_error *error)
+{
+    static const enum option_id names[] = {OPTION_USERNAME, OPTION_JAAS};
+    static const enum option_id passwords[] = {OPTION_PASSWORD, OPTION_JAAS};
+    enum option_id name, password;
+    pst_err_t code = security_pick(config, names, 2, &name, error);
+
+    if (code == PST_ERR_NONE)
+        code = security_pick(config, passwords, 2, &password, error);
+    if (code != PST_ERR_NONE)
+        return code;
+    *ret = (struct user){config->text[OPTION_USERNAME], config->text[OPTION_PASSWORD]};
+    if (name == OPTION_JAAS)
+        code = read_java_user(config, arena, ret, error);
+    if (code != PST_ERR_NONE)
+        return code;
+    if (ret->name == NULL || ret->name[0] == '\0' || ret->password == NULL || ret->password[0] == '\0')
+        return error_set(error, PST_ERR_INVALID_CONFIG, "security.protocol=%s needs %s",
+                         config->text[OPTION_SECURITY_PROTOCOL],
+                         name == OPTION_JAAS ? "username=\"...\" and password=\"...\" in sasl.jaas.config"
+                                             : "sasl.username and sasl.password");
+    return code;
+}
+
+static pst_err_t check_login_settings(const struct pst_config *config, struct pst_error *error)
+{
+    const char *callback_class = config->text[OPTION_CALLBACK_CLASS];
+    const char *name = strrchr(callback_class, '.');
+
+    if (config->number[OPTION_MECHANISM] == 0)
+        return error_set(error, PST_ERR_INVALID_CONFIG,
+                         "security.protocol=%s needs sasl.mechanism: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or "
+                         "OAUTHBEARER (GSSAPI, Kafka's default, is not spoken here)",
+                         config->text[OPTION_SECURITY_PROTOCOL]);
+    if (callback_class[0] != '\0' &&
+        (name == NULL || strcmp(name + 1, "OAuthBearerLoginCallbackHandler") != 0))
+        return error_set(error, PST_ERR_INVALID_CONFIG,
+                         "sasl.login.callback.handler.class: %.100s is a Java class, which cannot run here",
+                         callback_class);
+    return PST_ERR_NONE;
+}
+
+static pst_err_t open_account(const struct pst_config *config, struct account **ret, struct pst_error *error)
+{
+    struct account_settings settings = {.mechanism = config->text[OPTION_MECHANISM]};
+    pst_err_t code = check_login_settings(config, error);
+    struct user user = {0};
+    struct arena *arena;
+
+    if (code != PST_ERR_NONE)
+        return code;
+    arena = arena_new(JAAS_ARENA_BYTES);
+    if (arena == NULL)
+        return error_set_code(error, PST_ERR_NO_MEMORY);
+    code = strcmp(settings.mechanism, "OAUTHBEARER") == 0
+               ? security_find_tokens(config, arena, &settings, error)
+               : find_user(config, arena, &user, error);
+    settings.user = user.name;
+    settings.password = user.password;
+    if (code == PST_ERR_NONE && account_new(&settings, ret) != PST_OK)
+        code = error_set_code(error, PST_ERR_NO_MEMORY);
+    arena_free(arena);
+    return code;
+}
+
+/* ---- which of them ---- */
+
+static bool has_prefix(const char *key, const char *prefix)
+{
+    return strncmp(key, prefix, strlen(prefix)) == 0;
+}
+
+/* Somebody who gives a password or a certificate does not mean Kafka's default, which uses neither. */
+static pst_err_t check_protocol_given(const struct pst_config *config, struct pst_error *error)
+{
+    if (config->given[OPTION_SECURITY_PROTOCOL])
+        return PST_ERR_NONE;
+    for (enum option_id id = 0; id < OPTION_COUNT; id++) {
+        const char *key = config_key(id);
+
+        if (!config->given[id] || config->text[id][0] == '\0')
+            continue;
+        if (has_prefix(key, "sasl."))
+            return error_set(
+                error, PST_ERR_INVALID_CONFIG,
+                "%s is set, and security.protocol is not: make it SASL_SSL, or SASL_PLAINTEXT where "
+                "the broker does not encrypt",
+                key);
+        if (has_prefix(key, "ssl."))
+            return error_set(error, PST_ERR_INVALID_CONFIG,
+                             "%s is set, and security.protocol is not: make it SSL, or SASL_SSL to log in",
+                             key);
+    }
+    return PST_ERR_NONE;
+}
+
+/* SSL://host:9093 says how to speak with it.  Other words name listeners. */
+static pst_err_t check_address_protocols(const struct pst_config *config, struct pst_error *error)
+{
+    static const char *const protocols[] = {"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"};
+    const char *at = config->text[OPTION_BOOTSTRAP];
+    const char *ours = config->text[OPTION_SECURITY_PROTOCOL];
+    struct address address;
+
+    while (address_next(&at, &address))
+        for (size_t i = 0; i < sizeof protocols / sizeof protocols[0]; i++)
+            if (address.protocol.length == strlen(protocols[i]) &&
+                strncasecmp(address.protocol.at, protocols[i], address.protocol.length) == 0 &&
+                strcmp(protocols[i], ours) != 0)
+                return error_set(error, PST_ERR_INVALID_CONFIG,
+                                 "bootstrap.servers: %.*s contradicts security.protocol=%s",
+                                 STR_FORMAT(address.text), ours);
+    return PST_ERR_NONE;
+}
+
+pst_err_t security_open(const struct pst_config *config, struct link_settings *link, struct pst_error *error)
+{
+    pst_err_t code = check_address_protocols(config, error);
+
+    if (code == PST_ERR_NONE)
+        code = check_protocol_given(config, error);
+    /* for programs that end without freeing their client: its threads may be inside OpenSSL */
+    if (code == PST_ERR_NONE && (is_encrypted(config) || logs_in(config)))
+        OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
+    if (code == PST_ERR_NONE && is_encrypted(config))
+        code = open_tls(config, &link->tls, error);
+    if (code == PST_ERR_NONE && logs_in(config))
+        code = open_account(config, &link->account, error);
+    if (code != PST_ERR_NONE)
+        security_close(link);
+    return code;
+}
+
+void security_close(struct link_settings *link)
+{
+    tls_context_unref(link->tls);
+    account_unref(link->account);
+    link->tls = NULL;
+    link->account = NULL;
+}

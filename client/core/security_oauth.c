@@ -1,0 +1,215 @@
+/* OAUTHBEARER: which settings say where tokens come from. */
+#include "client/core/security.h"
+#include "client/oauth/token_endpoint.h"
+#include "client/oauth/tokens.h"
+
+#include <stdio.h>
+
+#define REASON_BYTES_MAX     1000u
+#define EXTENSIONS_BYTES_MAX 4096u
+
+/* ---- extensions: NAME=VALUE beside the token ---- */
+
+/* As Kafka's servers take them. */
+static bool is_bearer_extension(struct str name, struct str value)
+{
+    for (size_t i = 0; i < name.length; i++)
+        if ((name.at[i] | 0x20) < 'a' || (name.at[i] | 0x20) > 'z')
+            return false;
+    for (size_t i = 0; i < value.length; i++)
+        if ((value.at[i] < ' ' && strchr("\t\r\n", value.at[i]) == NULL) || value.at[i] == 0x7f)
+            return false;
+    return name.length > 0 && value.length > 0 && !str_equal_text(name, "auth");
+}
+
+static pst_err_t add_extension(struct buf *out, const char *key, struct str name, struct str value,
+                               struct pst_error *error)
+{
+    if (!is_bearer_extension(name, value))
+        return error_set(
+            error, PST_ERR_INVALID_CONFIG,
+            "%s: extension \"%.*s\" needs a name of letters, which is not auth, and a printable value", key,
+            STR_FORMAT(name));
+    buf_printf(out, "%.*s=%.*s\001", STR_FORMAT(name), STR_FORMAT(value));
+    return PST_ERR_NONE;
+}
+
+static pst_err_t add_java_extensions(struct buf *out, const struct jaas_module *module,
+                                     struct pst_error *error)
+{
+    static const char *const prefixes[] = {"extension_", "unsecuredLoginExtension_"};
+    pst_err_t code = PST_ERR_NONE;
+
+    for (size_t i = 0; i < module->option_count; i++)
+        for (size_t k = 0; k < 2 && code == PST_ERR_NONE; k++) {
+            struct str name = module->options[i].name;
+            size_t length = strlen(prefixes[k]);
+
+            if (name.length > length && memcmp(name.at, prefixes[k], length) == 0)
+                code = add_extension(out, "sasl.jaas.config",
+                                     str_of_bytes(name.at + length, name.length - length),
+                                     module->options[i].value, error);
+        }
+    return code;
+}
+
+static pst_err_t find_extensions(const struct pst_config *config, const struct jaas_module *module,
+                                 struct arena *arena, const char **ret, struct pst_error *error)
+{
+    struct str list = str_items(str_of(config->text[OPTION_OAUTH_EXTENSIONS])), item;
+    pst_err_t code;
+    struct buf out;
+
+    buf_init(&out, EXTENSIONS_BYTES_MAX);
+    code = add_java_extensions(&out, module, error);
+    while (code == PST_ERR_NONE && str_next_item(&list, &item)) {
+        const char *equals = memchr(item.at, '=', item.length);
+        size_t length = equals == NULL ? item.length : (size_t)(equals - item.at);
+
+        code = add_extension(
+            &out, "sasl.oauthbearer.extensions", str_of_bytes(item.at, length),
+            str_of_bytes(equals == NULL ? "" : equals + 1, equals == NULL ? 0 : item.length - length - 1),
+            error);
+    }
+    if (code == PST_ERR_NONE && out.status == PST_OK && out.length > 0)
+        *ret = arena_str_dup(arena, buf_view(&out));
+    if (code == PST_ERR_NONE && (out.status != PST_OK || (out.length > 0 && *ret == NULL)))
+        code = error_set(error, PST_ERR_INVALID_CONFIG, "the OAUTHBEARER extensions are too long");
+    buf_free(&out);
+    return code;
+}
+
+/* ---- an identity provider ---- */
+
+static pst_err_t open_https(const struct pst_config *config, struct tls_context **ret,
+                            struct pst_error *error)
+{
+    static const enum option_id ids[] = {OPTION_HTTPS_CA_LOCATION, OPTION_HTTPS_CA_PEM};
+    struct tls_settings settings = {0};
+    enum option_id trust;
+    pst_err_t code = security_pick(config, ids, 2, &trust, error);
+    struct buf reason;
+
+    if (code != PST_ERR_NONE)
+        return code;
+    if (trust == OPTION_HTTPS_CA_PEM)
+        settings.trust.certificates = config->text[trust];
+    else if (trust != OPTION_NONE && strcmp(config->text[trust], "probe") != 0)
+        settings.trust.location = config->text[trust];
+    buf_init(&reason, REASON_BYTES_MAX);
+    if (tls_context_new(&settings, ret, &reason) != PST_OK) {
+        const char *words = memchr(reason.at, ':', reason.length);
+
+        code = error_set(
+            error, PST_ERR_INVALID_CONFIG, "%s%.*s", trust == OPTION_NONE ? "https" : config_key(trust),
+            words == NULL ? 0 : (int)(reason.length - (size_t)(words - (const char *)reason.at)), words);
+    }
+    buf_free(&reason);
+    return code;
+}
+
+/* The setting, else what Java's clients once had in its place. */
+static const char *setting_or_option(const struct pst_config *config, enum option_id id,
+                                     const struct jaas_module *module, const char *option,
+                                     struct arena *arena)
+{
+    const char *value =
+        config->text[id][0] != '\0' ? config->text[id] : arena_str_dup(arena, jaas_option(module, option));
+
+    return value == NULL ? "" : value;
+}
+
+static pst_err_t use_endpoint(const struct pst_config *config, const struct jaas_module *module,
+                              struct arena *arena, struct token_source **ret, struct pst_error *error)
+{
+    const char *url = config->text[OPTION_OAUTH_URL];
+    struct token_endpoint_settings settings = {
+        .url = url,
+        .client_id = setting_or_option(config, OPTION_OAUTH_CLIENT, module, "clientId", arena),
+        .client_secret = setting_or_option(config, OPTION_OAUTH_SECRET, module, "clientSecret", arena),
+        .scope = setting_or_option(config, OPTION_OAUTH_SCOPE, module, "scope", arena),
+        .timeout_ms = config->number[OPTION_REQUEST_TIMEOUT],
+    };
+    pst_err_t code = PST_ERR_NONE;
+    enum pst_status status;
+
+    if (settings.client_id[0] == '\0' || settings.client_secret[0] == '\0')
+        return error_set(error, PST_ERR_INVALID_CONFIG, "sasl.oauthbearer.token.endpoint.url needs %s and %s",
+                         config_key(OPTION_OAUTH_CLIENT), config_key(OPTION_OAUTH_SECRET));
+    if (strncmp(url, "https:", 6) == 0)
+        code = open_https(config, &settings.tls, error);
+    if (code != PST_ERR_NONE)
+        return code;
+    status = token_endpoint(&settings, ret);
+    tls_context_unref(settings.tls);
+    if (status == PST_INVALID)
+        return error_set(error, PST_ERR_INVALID_CONFIG,
+                         "sasl.oauthbearer.token.endpoint.url: %.150s is neither https://... nor file:///...",
+                         url);
+    return status == PST_OK ? PST_ERR_NONE : error_set_code(error, PST_ERR_NO_MEMORY);
+}
+
+/* ---- which source ---- */
+
+static pst_err_t use_unsecured(const struct jaas_module *module, struct token_source **ret,
+                               struct pst_error *error)
+{
+    pst_err_t code = PST_ERR_NONE;
+    enum pst_status status;
+    struct buf reason;
+
+    buf_init(&reason, REASON_BYTES_MAX);
+    status = token_unsecured(module, ret, &reason);
+    if (status == PST_INVALID)
+        code =
+            error_set(error, PST_ERR_INVALID_CONFIG, "sasl.jaas.config: %.*s", STR_FORMAT(buf_view(&reason)));
+    else if (status != PST_OK)
+        code = error_set_code(error, PST_ERR_NO_MEMORY);
+    buf_free(&reason);
+    return code;
+}
+
+static bool claims_something(const struct jaas_module *module)
+{
+    static const char prefix[] = "unsecuredLogin";
+
+    for (size_t i = 0; i < module->option_count; i++)
+        if (module->options[i].name.length > sizeof prefix &&
+            memcmp(module->options[i].name.at, prefix, sizeof prefix - 1) == 0)
+            return true;
+    return false;
+}
+
+pst_err_t security_find_tokens(const struct pst_config *config, struct arena *arena,
+                               struct account_settings *ret, struct pst_error *error)
+{
+    static const enum option_id ids[] = {OPTION_OAUTH_TOKEN, OPTION_OAUTH_URL};
+    struct jaas_module module;
+    enum option_id source;
+    const char *url = config->text[OPTION_OAUTH_URL];
+    pst_err_t code = security_pick(config, ids, 2, &source, error);
+
+    if (code == PST_ERR_NONE && config->number[OPTION_OAUTH_METHOD] == 1 && source != OPTION_OAUTH_URL)
+        code = error_set(error, PST_ERR_INVALID_CONFIG,
+                         "sasl.oauthbearer.method=oidc needs sasl.oauthbearer.token.endpoint.url");
+    if (code == PST_ERR_NONE)
+        code = security_read_jaas(config, arena, &module, error);
+    if (code == PST_ERR_NONE)
+        code = find_extensions(config, &module, arena, &ret->extensions, error);
+    if (code != PST_ERR_NONE)
+        return code;
+    if (source == OPTION_OAUTH_TOKEN)
+        ret->tokens = token_fixed(config->text[OPTION_OAUTH_TOKEN]);
+    else if (source == OPTION_OAUTH_URL && strncmp(url, "file:", 5) == 0)
+        ret->tokens = token_file(strncmp(url, "file://", 7) == 0 ? url + 7 : url + 5);
+    else if (source == OPTION_OAUTH_URL)
+        return use_endpoint(config, &module, arena, &ret->tokens, error);
+    else if (claims_something(&module))
+        return use_unsecured(&module, &ret->tokens, error);
+    else
+        return error_set(
+            error, PST_ERR_INVALID_CONFIG,
+            "sasl.mechanism=OAUTHBEARER needs sasl.oauthbearer.token.endpoint.url (https://... or "
+            "file:///...) or sasl.oauthbearer.token");
+    return ret->tokens == NULL ? error_set_code(error, PST_ERR_NO_MEMORY) : PST_ERR_NONE;
+}

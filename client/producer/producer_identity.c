@@ -1,0 +1,97 @@
+/* Who an idempotent producer is: the id and epoch its sequence numbers belong to.  The reactor's thread. */
+#include "client/producer/producer.h"
+#include "protocol/error_codes.h"
+
+#include "msg/init_producer_id.h"
+#include "protocol/api.h"
+
+#include <stdlib.h>
+
+struct question {
+    struct request request;
+    struct pst_producer *producer;
+};
+
+static bool fill_identity(struct request *request, int16_t version, struct arena *arena, void *message)
+{
+    struct init_producer_id_request *it = message;
+
+    (void)request;
+    (void)version;
+    (void)arena;
+    it->transactional_id = str_null();
+    it->transaction_timeout_ms = INT32_MAX; /* as Java sends without transactions */
+    return true;
+}
+
+static void failed(struct pst_producer *producer, pst_err_t code, const char *text)
+{
+    int64_t pause_ms = client_option(producer->client, OPTION_RETRY);
+
+    if (!error_may_pass(code) && code != PST_ERR_CLOSED && code != PST_ERR_BAD_RESPONSE &&
+        code != PST_ERR_NO_MEMORY) {
+        producer_end(producer, code, text);
+        return;
+    }
+    for (unsigned i = 0;
+         i < producer->identity_failures && pause_ms < client_option(producer->client, OPTION_RETRY_MAX); i++)
+        pause_ms *= 2;
+    producer->identity_failures++;
+    producer->ask_identity_at_us = client_now_us(producer->client) + pause_ms * 1000;
+}
+
+static void identity_answered(struct request *request, pst_err_t code, const char *text, const void *response)
+{
+    struct pst_producer *producer = CONTAINER_OF(request, struct question, request)->producer;
+    const struct init_producer_id_response *answer = response;
+
+    producer->asking_identity = false;
+    if (code == PST_ERR_NONE && answer->error_code != 0) {
+        code = answer->error_code;
+        /* A producer ID takes WRITE on any one topic.  Without it, brokers name the older permission on the
+         * cluster. */
+        text = code == KAFKA_CLUSTER_AUTHORIZATION_FAILED
+                   ? "this user lacks the WRITE permission on the topic"
+                   : pst_err_text(code);
+    }
+    if (code != PST_ERR_NONE) {
+        failed(producer, code, text);
+    } else {
+        producer->identity_failures = 0;
+        pthread_mutex_lock(&producer->lock);
+        producer->identity = (struct identity){answer->producer_id, answer->producer_epoch};
+        pthread_mutex_unlock(&producer->lock);
+    }
+    producer_pump(producer);
+}
+
+static void free_question(struct request *request)
+{
+    free(CONTAINER_OF(request, struct question, request));
+}
+
+void producer_ask_identity(struct pst_producer *producer)
+{
+    struct cluster *cluster = &producer->client->cluster;
+    struct question *question;
+
+    if (producer->asking_identity || client_now_us(producer->client) < producer->ask_identity_at_us)
+        return;
+    question = calloc(1, sizeof *question);
+    if (question == NULL) {
+        failed(producer, PST_ERR_TIMED_OUT, "out of memory"); /* again later */
+        return;
+    }
+    question->producer = producer;
+    question->request = (struct request){.api_key = API_INIT_PRODUCER_ID,
+                                         .version_max = 5,
+                                         .schema = &init_producer_id_request_schema,
+                                         .response_schema = &init_producer_id_response_schema,
+                                         .fill = fill_identity,
+                                         .answered = identity_answered,
+                                         .free_request = free_question};
+    producer->asking_identity = true;
+    request_send(producer->client, &question->request,
+                 cluster_channel(cluster, cluster_any_node(cluster), CHANNEL_CONTROL), &producer->questions,
+                 client_option(producer->client, OPTION_REQUEST_TIMEOUT));
+}

@@ -1,0 +1,585 @@
+#include "client/producer/transaction.h"
+
+#include "client/core/coordinator_call.h"
+#include "client/core/missing.h"
+#include "client/producer/producer.h"
+#include "msg/add_offsets_to_txn.h"
+#include "msg/end_txn.h"
+#include "msg/init_producer_id.h"
+#include "msg/txn_offset_commit.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+#include <stdio.h>
+
+static const char *transactional_id_of(const struct pst_producer *producer)
+{
+    return producer->client->config->text[OPTION_TRANSACTIONAL_ID];
+}
+
+bool transaction_error_is_fatal(pst_err_t code)
+{
+    switch (code) {
+    case KAFKA_INVALID_PRODUCER_EPOCH:
+    case KAFKA_PRODUCER_FENCED:
+    case KAFKA_INVALID_PRODUCER_ID_MAPPING:
+    case KAFKA_INVALID_TXN_STATE:
+    case KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED:
+    case KAFKA_CLUSTER_AUTHORIZATION_FAILED:
+    case PST_ERR_UNSUPPORTED:
+        return true;
+    default:
+        return false;
+    }
+}
+
+const char *transaction_error_text(const struct pst_producer *producer, pst_err_t code)
+{
+    if (producer_is_transactional(producer) &&
+        (code == KAFKA_INVALID_PRODUCER_EPOCH || code == KAFKA_PRODUCER_FENCED))
+        return "the transaction took longer than transaction.timeout.ms, or another producer has its id";
+    return pst_err_text(code);
+}
+
+void transaction_fail(struct pst_producer *producer, pst_err_t code, const char *text)
+{
+    struct transaction *transaction = &producer->transaction;
+
+    if (transaction->state != TRANSACTION_OPEN && transaction->state != TRANSACTION_FLUSHING)
+        return;
+    transaction->state = TRANSACTION_FAILED;
+    /* what may be tried again with a record is over for its transaction */
+    transaction->failure = pst_err_is_retriable(code) ? KAFKA_TRANSACTION_ABORTABLE : code;
+    snprintf(transaction->text, sizeof transaction->text, "%s", text);
+    pthread_cond_broadcast(&producer->progress);
+    producer_wake(producer);
+}
+
+void transaction_drop_records(struct pst_producer *producer)
+{
+    const struct transaction *transaction = &producer->transaction;
+    char text[PST_ERROR_TEXT_BYTES];
+    struct batch_result result = {.text = text, .base_offset = -1, .append_time_ms = -1};
+
+    if (!producer_is_transactional(producer))
+        return;
+    pthread_mutex_lock(&producer->lock);
+    if (transaction->state == TRANSACTION_FAILED)
+        result.code = transaction->failure;
+    memcpy(text, transaction->text, sizeof text);
+    pthread_mutex_unlock(&producer->lock);
+    if (result.code != PST_ERR_NONE)
+        producer_fail_queued(producer, &result);
+}
+
+bool transaction_is_known(struct pst_producer *producer)
+{
+    bool known;
+
+    pthread_mutex_lock(&producer->lock);
+    known = producer->transaction.is_known;
+    pthread_mutex_unlock(&producer->lock);
+    return known;
+}
+
+static pst_err_t tell_to_abort(const struct pst_producer *producer, struct pst_error *error)
+{
+    return error_set(error, producer->transaction.failure, "the transaction must be aborted: %.200s",
+                     producer->transaction.text);
+}
+
+/* What a call finds when it is not its turn. */
+static pst_err_t refuse_txn_call(const struct pst_producer *producer, struct pst_error *error)
+{
+    static const char *const texts[] = {
+        [TRANSACTIONS_NONE] = "transactional.id is not set",
+        [TRANSACTIONS_UNREADY] = "pst_transactions_init has to come first",
+        [TRANSACTION_READY] = "no transaction has begun",
+        [TRANSACTION_OPEN] = "a transaction is open",
+        [TRANSACTION_FLUSHING] = "the transaction is being committed",
+        [TRANSACTION_COMMITTING] = "the transaction is being committed: try that again",
+        [TRANSACTION_ABORTING] = "the transaction is being aborted: try that again",
+    };
+
+    if (producer->fatal != PST_ERR_NONE)
+        return error_set(error, producer->fatal, "%s", transaction_error_text(producer, producer->fatal));
+    if (producer->transaction.state == TRANSACTION_FAILED)
+        return tell_to_abort(producer, error);
+    return error_set(error, KAFKA_INVALID_TXN_STATE, "%s", texts[producer->transaction.state]);
+}
+
+pst_err_t transaction_check(const struct pst_producer *producer, struct pst_error *error)
+{
+    enum transaction_state state = producer->transaction.state;
+
+    return state == TRANSACTIONS_NONE || state == TRANSACTION_OPEN ? PST_ERR_NONE
+                                                                   : refuse_txn_call(producer, error);
+}
+
+static void txn_coordinator_answered(struct coordinator *coordinator, pst_err_t code, const char *text)
+{
+    struct pst_producer *producer = CONTAINER_OF(coordinator, struct pst_producer, transaction.coordinator);
+
+    if (code != PST_ERR_NONE)
+        producer_end(producer, code, text);
+    producer_pump(producer);
+}
+
+void transaction_init(struct pst_producer *producer)
+{
+    struct transaction *transaction = &producer->transaction;
+
+    if (!producer_is_transactional(producer))
+        return;
+    transaction->state = TRANSACTIONS_UNREADY;
+    transaction->coordinator_id = -1;
+    transaction->coordinator = (struct coordinator){.client = producer->client,
+                                                    .kind = COORDINATES_TRANSACTIONS,
+                                                    .key = transactional_id_of(producer),
+                                                    .under_way = &producer->questions,
+                                                    .answered = txn_coordinator_answered};
+}
+
+/* ---- asking the coordinator, and waiting ---- */
+
+#define IN(state) (1u << (state))
+
+/* Moves from one of these states to another; *ret_before is the previous one. */
+static pst_err_t enter_txn_call(struct pst_producer *producer, unsigned from, enum transaction_state to,
+                                enum transaction_state *ret_before, struct pst_error *error)
+{
+    pst_err_t code;
+
+    if (producer == NULL || reactor_is_here(&producer->client->reactor))
+        return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                         "there is no producer, or a callback must not wait");
+    code = client_check(producer->client, error);
+    if (code != PST_ERR_NONE)
+        return code;
+    pthread_mutex_lock(&producer->lock);
+    *ret_before = producer->transaction.state;
+    if (producer->fatal == PST_ERR_NONE && (from & IN(*ret_before)) != 0)
+        producer->transaction.state = to;
+    else
+        code = refuse_txn_call(producer, error);
+    pthread_mutex_unlock(&producer->lock);
+    return code;
+}
+
+/* A failure that came meanwhile stays. */
+static void leave_txn_call(struct pst_producer *producer, enum transaction_state to)
+{
+    pthread_mutex_lock(&producer->lock);
+    if (producer->transaction.state != TRANSACTION_FAILED)
+        producer->transaction.state = to;
+    pthread_mutex_unlock(&producer->lock);
+}
+
+struct ending {
+    struct pst_producer *producer;
+    pst_err_t code;
+    const char *text;
+};
+
+static void end_producer(void *arg)
+{
+    const struct ending *ending = arg;
+
+    producer_end(ending->producer, ending->code, ending->text);
+}
+
+/* The coordinator's answer about the producer itself; what is fatal ends it. */
+static pst_err_t judge_producer(struct pst_producer *producer, pst_err_t code, const char *what,
+                                struct pst_error *error)
+{
+    const char *text = transaction_error_text(producer, code);
+    struct ending ending = {producer, code, text};
+
+    if (code == PST_ERR_NONE)
+        return code;
+    if (transaction_error_is_fatal(code))
+        reactor_run(&producer->client->reactor, end_producer, &ending);
+    return error_set(error, code, "%s: %.200s", what, text);
+}
+
+static pst_err_t error_of_init(const void *response, int16_t version)
+{
+    (void)version;
+    return ((const struct init_producer_id_response *)response)->error_code;
+}
+
+static pst_err_t ask_txn_coordinator(struct pst_producer *producer, struct coordinator_call *call,
+                                     int64_t deadline_us, struct reply *ret, const char *what,
+                                     struct pst_error *error)
+{
+    pst_err_t code;
+
+    call->kind = COORDINATES_TRANSACTIONS;
+    call->key = transactional_id_of(producer);
+    call->remembered = &producer->transaction.coordinator_id;
+    code = coordinator_call_send(producer->client, call, deadline_us, ret, NULL, error);
+    if (code != PST_ERR_NONE) {
+        if (transaction_error_is_fatal(code))
+            judge_producer(producer, code, what, NULL);
+        return code;
+    }
+    code = judge_producer(producer, call->error_of(ret->message, ret->version), what, error);
+    if (code != PST_ERR_NONE)
+        reply_free(ret);
+    return code;
+}
+
+/* A new epoch, in which sequence numbers begin at 0; whoever had the id before is fenced, and what it had
+ * open is aborted. */
+static pst_err_t renew_identity(struct pst_producer *producer, int64_t deadline_us, struct pst_error *error)
+{
+    struct init_producer_id_request request;
+    struct coordinator_call call = {.call = {.api_key = API_INIT_PRODUCER_ID,
+                                             .version_max = 5,
+                                             .request_schema = &init_producer_id_request_schema,
+                                             .request = &request,
+                                             .response_schema = &init_producer_id_response_schema},
+                                    .error_of = error_of_init};
+    const struct init_producer_id_response *answer;
+    struct reply reply;
+    pst_err_t code;
+
+    message_init(&init_producer_id_request_schema, &request);
+    request.transactional_id = str_of(transactional_id_of(producer));
+    request.transaction_timeout_ms = (int32_t)client_option(producer->client, OPTION_TRANSACTION_TIMEOUT);
+    if (producer->identity.producer_id != NO_PRODUCER_ID) {
+        call.call.version_min = 3; /* before, nobody could ask for it without being fenced by it */
+        request.producer_id = producer->identity.producer_id;
+        request.producer_epoch = producer->identity.epoch;
+    }
+    code = ask_txn_coordinator(producer, &call, deadline_us, &reply, "a producer id", error);
+    if (code != PST_ERR_NONE)
+        return code;
+    answer = reply.message;
+    pthread_mutex_lock(&producer->lock);
+    producer->identity = (struct identity){answer->producer_id, answer->producer_epoch};
+    producer->transaction.has_lost = false;
+    producer->transaction.is_known = false;
+    pthread_mutex_unlock(&producer->lock);
+    reply_free(&reply);
+    return code;
+}
+
+static pst_err_t error_of_end(const void *response, int16_t version)
+{
+    (void)version;
+    return ((const struct end_txn_response *)response)->error_code;
+}
+
+static pst_err_t send_end_txn(struct pst_producer *producer, bool commit, int64_t deadline_us,
+                              struct pst_error *error)
+{
+    struct end_txn_request request;
+    struct coordinator_call call = {.call = {.api_key = API_END_TXN,
+                                             .version_max = 4,
+                                             .request_schema = &end_txn_request_schema,
+                                             .request = &request,
+                                             .response_schema = &end_txn_response_schema},
+                                    .error_of = error_of_end};
+    struct reply reply;
+    pst_err_t code;
+
+    if (!transaction_is_known(producer))
+        return PST_ERR_NONE;
+    message_init(&end_txn_request_schema, &request);
+    request.transactional_id = str_of(transactional_id_of(producer));
+    request.producer_id = producer->identity.producer_id;
+    request.producer_epoch = producer->identity.epoch;
+    request.committed = commit;
+    code = ask_txn_coordinator(producer, &call, deadline_us, &reply, commit ? "commit" : "abort", error);
+    if (code != PST_ERR_NONE)
+        return code;
+    reply_free(&reply);
+    pthread_mutex_lock(&producer->lock);
+    producer->transaction.is_known = false;
+    pthread_mutex_unlock(&producer->lock);
+    return code;
+}
+
+/* ---- the application's calls ---- */
+
+pst_err_t pst_transactions_init(struct pst_producer *producer, int64_t timeout_ms, struct pst_error *error)
+{
+    enum transaction_state before;
+    pst_err_t code = enter_txn_call(producer, IN(TRANSACTIONS_UNREADY), TRANSACTIONS_UNREADY, &before, error);
+
+    if (code != PST_ERR_NONE)
+        return code;
+    code = renew_identity(producer, call_deadline_us(producer->client, timeout_ms), error);
+    if (code == PST_ERR_NONE)
+        leave_txn_call(producer, TRANSACTION_READY);
+    return code;
+}
+
+pst_err_t pst_transaction_begin(struct pst_producer *producer, struct pst_error *error)
+{
+    pst_err_t code;
+
+    if (producer == NULL)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "producer must be given");
+    code = client_check(producer->client, error);
+    if (code != PST_ERR_NONE)
+        return code;
+    pthread_mutex_lock(&producer->lock);
+    if (producer->fatal == PST_ERR_NONE && producer->transaction.state == TRANSACTION_READY) {
+        producer->transaction.state = TRANSACTION_OPEN;
+        producer->transaction.number++;
+    } else {
+        code = refuse_txn_call(producer, error);
+    }
+    pthread_mutex_unlock(&producer->lock);
+    return code;
+}
+
+/* Waits until the result of every record is known.  PST_ERR_TIMED_OUT: some are not. */
+static pst_err_t flush_records(struct pst_producer *producer, int64_t deadline_us, struct pst_error *error)
+{
+    pst_err_t code = PST_ERR_NONE;
+
+    pthread_mutex_lock(&producer->lock);
+    producer_hurry(producer);
+    while (code == PST_ERR_NONE && producer->transaction.state != TRANSACTION_FAILED &&
+           (!list_is_empty(&producer->all) || producer->transaction.joining))
+        if (!producer_wait_progress(producer, deadline_us))
+            code = error_set(error, PST_ERR_TIMED_OUT, "%zu bytes still wait for delivery",
+                             producer->buffered_bytes);
+    if (code == PST_ERR_NONE && producer->transaction.state == TRANSACTION_FAILED)
+        code = tell_to_abort(producer, error);
+    pthread_mutex_unlock(&producer->lock);
+    return code;
+}
+
+pst_err_t pst_transaction_commit(struct pst_producer *producer, int64_t timeout_ms, struct pst_error *error)
+{
+    enum transaction_state before;
+    int64_t deadline_us;
+    pst_err_t code = enter_txn_call(producer, IN(TRANSACTION_OPEN) | IN(TRANSACTION_COMMITTING),
+                                    TRANSACTION_FLUSHING, &before, error);
+
+    if (code != PST_ERR_NONE)
+        return code;
+    deadline_us = call_deadline_us(producer->client, timeout_ms);
+    code = flush_records(producer, deadline_us, error); /* of one that is tried again there is nothing left */
+    if (code == PST_ERR_TIMED_OUT)
+        leave_txn_call(producer, before);
+    if (code != PST_ERR_NONE)
+        return code;
+    leave_txn_call(producer, TRANSACTION_COMMITTING);
+    code = send_end_txn(producer, true, deadline_us, error);
+    if (code == PST_ERR_NONE) {
+        leave_txn_call(producer, TRANSACTION_READY);
+    } else if (!pst_err_is_retriable(code) &&
+               !error_is_refusal(code)) { /* else it may be committed: only another try will tell */
+        leave_txn_call(producer, TRANSACTION_OPEN);
+        pthread_mutex_lock(&producer->lock);
+        transaction_fail(producer, code, transaction_error_text(producer, code));
+        pthread_mutex_unlock(&producer->lock);
+    }
+    return code;
+}
+
+static void drop_queued(void *arg)
+{
+    static const struct batch_result result = {PST_ERR_ABORTED, "the transaction was aborted", -1, -1};
+
+    producer_fail_queued(arg, &result);
+}
+
+pst_err_t pst_transaction_abort(struct pst_producer *producer, int64_t timeout_ms, struct pst_error *error)
+{
+    enum transaction_state before;
+    int64_t deadline_us;
+    pst_err_t code =
+        enter_txn_call(producer, IN(TRANSACTION_OPEN) | IN(TRANSACTION_FAILED) | IN(TRANSACTION_ABORTING),
+                       TRANSACTION_ABORTING, &before, error);
+
+    if (code != PST_ERR_NONE)
+        return code;
+    deadline_us = call_deadline_us(producer->client, timeout_ms);
+    reactor_run(&producer->client->reactor, drop_queued, producer);
+    code = flush_records(producer, deadline_us, error);
+    if (code == PST_ERR_NONE)
+        code = send_end_txn(producer, false, deadline_us, error);
+    if (code == PST_ERR_NONE && producer->transaction.has_lost)
+        code = renew_identity(producer, deadline_us, error);
+    if (code == PST_ERR_NONE)
+        leave_txn_call(producer, TRANSACTION_READY);
+    return code;
+}
+
+/* ---- offsets ---- */
+
+static pst_err_t error_of_add(const void *response, int16_t version)
+{
+    (void)version;
+    return ((const struct add_offsets_to_txn_response *)response)->error_code;
+}
+
+static pst_err_t announce_group(struct pst_producer *producer, const char *group_id, int64_t deadline_us,
+                                struct pst_error *error)
+{
+    struct add_offsets_to_txn_request request;
+    struct coordinator_call call = {.call = {.api_key = API_ADD_OFFSETS_TO_TXN,
+                                             .version_max = 3,
+                                             .request_schema = &add_offsets_to_txn_request_schema,
+                                             .request = &request,
+                                             .response_schema = &add_offsets_to_txn_response_schema},
+                                    .error_of = error_of_add};
+    struct reply reply;
+    pst_err_t code;
+
+    message_init(&add_offsets_to_txn_request_schema, &request);
+    request.transactional_id = str_of(transactional_id_of(producer));
+    request.producer_id = producer->identity.producer_id;
+    request.producer_epoch = producer->identity.epoch;
+    request.group_id = str_of(group_id);
+    pthread_mutex_lock(&producer->lock);
+    producer->transaction.is_known = true;
+    pthread_mutex_unlock(&producer->lock);
+    code = ask_txn_coordinator(producer, &call, deadline_us, &reply, "offsets", error);
+    if (code == PST_ERR_NONE)
+        reply_free(&reply);
+    return code;
+}
+
+/* The first failure of any partition. */
+static pst_err_t error_of_offsets(const void *response, int16_t version)
+{
+    const struct txn_offset_commit_response *answer = response;
+
+    (void)version;
+    for (int32_t t = 0; t < answer->topics_count; t++)
+        for (int32_t p = 0; p < answer->topics[t].partitions_count; p++)
+            if (answer->topics[t].partitions[p].error_code != 0)
+                return answer->topics[t].partitions[p].error_code;
+    return PST_ERR_NONE;
+}
+
+static bool fill_offsets(struct cluster *cluster, struct txn_offset_commit_request *request,
+                         struct arena *arena, const struct pst_commit *commits, size_t count)
+{
+    struct txn_offset_commit_request_partition *partitions = arena_array(arena, count, sizeof *partitions);
+
+    request->topics = arena_array(arena, count, sizeof *request->topics);
+    if (partitions == NULL || request->topics == NULL)
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        if (i == 0 || strcmp(commits[i].topic, commits[i - 1].topic) != 0) {
+            message_init(&txn_offset_commit_request_topic_schema, &request->topics[request->topics_count]);
+            request->topics[request->topics_count].name = str_of(commits[i].topic);
+            request->topics[request->topics_count++].partitions = &partitions[i];
+        }
+        request->topics[request->topics_count - 1].partitions_count++;
+        message_init(&txn_offset_commit_request_partition_schema, &partitions[i]);
+        partitions[i].partition_index = commits[i].partition;
+        partitions[i].committed_offset = commits[i].offset;
+        partitions[i].committed_leader_epoch = cluster_commit_epoch(cluster, &commits[i]);
+        partitions[i].committed_metadata = str_of(commits[i].metadata != NULL ? commits[i].metadata : "");
+    }
+    return true;
+}
+
+static pst_err_t send_txn_offsets(struct pst_producer *producer, const struct pst_membership *group,
+                                  const struct pst_commit *commits, size_t count, int64_t deadline_us,
+                                  struct pst_error *error)
+{
+    struct txn_offset_commit_request request;
+    struct coordinator_call call = {.call = {.api_key = API_TXN_OFFSET_COMMIT,
+                                             .version_min = 3, /* before, a member could not say who it is */
+                                             .version_max = 4,
+                                             .request_schema = &txn_offset_commit_request_schema,
+                                             .request = &request,
+                                             .response_schema = &txn_offset_commit_response_schema},
+                                    .kind = COORDINATES_GROUP,
+                                    .key = group->group_id,
+                                    .error_of = error_of_offsets};
+    struct arena *arena = arena_new((size_t)1 << 28);
+    struct reply reply;
+    pst_err_t code;
+
+    message_init(&txn_offset_commit_request_schema, &request);
+    request.transactional_id = str_of(transactional_id_of(producer));
+    request.group_id = str_of(group->group_id);
+    request.producer_id = producer->identity.producer_id;
+    request.producer_epoch = producer->identity.epoch;
+    request.generation_id = group->generation;
+    request.member_id = str_of(group->member_id);
+    request.group_instance_id = str_of(group->instance_id);
+    if (arena == NULL || !fill_offsets(&producer->client->cluster, &request, arena, commits, count))
+        code = error_set_code(error, PST_ERR_NO_MEMORY);
+    else
+        code = coordinator_call_send(producer->client, &call, deadline_us, &reply, NULL, error);
+    arena_free(arena);
+    if (code != PST_ERR_NONE)
+        return code;
+    code = judge_producer(producer, error_of_offsets(reply.message, reply.version), group->group_id, error);
+    reply_free(&reply);
+    return code;
+}
+
+/* The coordinator does not know one of them.  PST_ERR_NONE: it may only not have heard of it yet. */
+static pst_err_t check_missing(struct pst_producer *producer, const struct pst_commit *commits, size_t count,
+                               struct pst_error *error)
+{
+    for (size_t i = 0; i < count; i++)
+        if (partition_is_missing(&producer->client->cluster, commits[i].topic, commits[i].partition))
+            return error_set(error, KAFKA_TRANSACTION_ABORTABLE, "%.150s-%d does not exist any more",
+                             commits[i].topic, commits[i].partition);
+    return PST_ERR_NONE;
+}
+
+/* Retries while the coordinator may only not have heard of a topic yet. */
+static pst_err_t deliver_offsets(struct pst_producer *producer, const struct pst_membership *group,
+                                 const struct pst_commit *commits, size_t count, int64_t deadline_us,
+                                 struct pst_error *error)
+{
+    pst_err_t code;
+
+    for (unsigned attempt = 0;; attempt++) {
+        code = send_txn_offsets(producer, group, commits, count, deadline_us, error);
+        if (code != KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
+            return code;
+        code = check_missing(producer, commits, count, error);
+        if (code == PST_ERR_NONE)
+            code = call_pause(producer->client, attempt, deadline_us, "a topic is unknown", error);
+        if (code != PST_ERR_NONE)
+            return code;
+    }
+}
+
+pst_err_t pst_transaction_send_offsets(struct pst_producer *producer, const struct pst_membership *group,
+                                       const struct pst_commit *commits, size_t count, int64_t timeout_ms,
+                                       struct pst_error *error)
+{
+    enum transaction_state before;
+    struct pst_error why;
+    int64_t deadline_us;
+    pst_err_t code;
+
+    if (group == NULL || group->group_id == NULL || (commits == NULL && count > 0))
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "group and commits must be given");
+    for (size_t i = 0; i < count; i++)
+        if (commits[i].topic == NULL || commits[i].partition < 0 || commits[i].offset < 0)
+            return error_set(error, PST_ERR_INVALID_ARGUMENT, "commit %zu is not valid", i);
+    code = enter_txn_call(producer, IN(TRANSACTION_OPEN), TRANSACTION_OPEN, &before, error);
+    if (code != PST_ERR_NONE || count == 0)
+        return code;
+    deadline_us = call_deadline_us(producer->client, timeout_ms);
+    code = announce_group(producer, group->group_id, deadline_us, &why);
+    if (code == PST_ERR_NONE)
+        code = deliver_offsets(producer, group, commits, count, deadline_us, &why);
+    if (code == PST_ERR_NONE)
+        return code;
+    pthread_mutex_lock(&producer->lock);
+    if (pst_err_is_retriable(code) || error_is_refusal(code))
+        producer->transaction.has_lost = true; /* it may be heard later: not in another transaction */
+    else
+        transaction_fail(producer, code, why.text);
+    pthread_mutex_unlock(&producer->lock);
+    return error_set(error, code, "%s", why.text);
+}

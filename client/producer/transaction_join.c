@@ -1,0 +1,181 @@
+#include "client/producer/producer.h"
+
+#include "msg/add_partitions_to_txn.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+#include <stdlib.h>
+
+#define MARKERS_PAUSE_US 20000 /* while the last transaction's end is being written */
+
+struct joining {
+    struct request request;
+    struct pst_producer *producer;
+    uint64_t transaction;
+    struct outlet_lane **lanes; /* by topic */
+    size_t count;
+};
+
+static struct joining *joining_of(struct request *request)
+{
+    return CONTAINER_OF(request, struct joining, request);
+}
+
+static void free_joining(struct request *request)
+{
+    free(joining_of(request)->lanes);
+    free(joining_of(request));
+}
+
+static bool fill_joining(struct request *request, int16_t version, struct arena *arena, void *message)
+{
+    const struct joining *joining = joining_of(request);
+    const struct pst_producer *producer = joining->producer;
+    struct add_partitions_to_txn_request *it = message;
+    int32_t *partitions = arena_array(arena, joining->count, sizeof *partitions);
+
+    (void)version;
+    it->v3_and_below_transactional_id = str_of(producer->client->config->text[OPTION_TRANSACTIONAL_ID]);
+    it->v3_and_below_producer_id = producer->identity.producer_id;
+    it->v3_and_below_producer_epoch = producer->identity.epoch;
+    it->v3_and_below_topics = arena_array(arena, joining->count, sizeof *it->v3_and_below_topics);
+    if (partitions == NULL || it->v3_and_below_topics == NULL)
+        return false;
+    for (size_t i = 0; i < joining->count; i++) {
+        const struct outlet *outlet = joining->lanes[i]->outlet;
+        struct add_partitions_to_txn_request_topic *topic;
+
+        if (i == 0 || outlet != joining->lanes[i - 1]->outlet) {
+            topic = &it->v3_and_below_topics[it->v3_and_below_topics_count++];
+            message_init(&add_partitions_to_txn_request_topic_schema, topic);
+            topic->name = str_of(outlet->name);
+            topic->partitions = &partitions[i];
+        }
+        topic = &it->v3_and_below_topics[it->v3_and_below_topics_count - 1];
+        partitions[i] = joining->lanes[i]->partition;
+        topic->partitions_count++;
+    }
+    return true;
+}
+
+/* Of all partitions the worst error: an answer with any means that none was taken in. */
+static pst_err_t error_of(const struct add_partitions_to_txn_response *answer)
+{
+    pst_err_t worst = PST_ERR_NONE;
+
+    for (int32_t t = 0; t < answer->results_by_topic_v3_and_below_count; t++) {
+        const struct add_partitions_to_txn_response_topic_result *topic =
+            &answer->results_by_topic_v3_and_below[t];
+
+        for (int32_t p = 0; p < topic->results_by_partition_count; p++) {
+            pst_err_t code = topic->results_by_partition[p].partition_error_code;
+
+            if (code != PST_ERR_NONE && code != KAFKA_OPERATION_NOT_ATTEMPTED &&
+                (worst == PST_ERR_NONE || pst_err_is_retriable(worst)))
+                worst = code;
+        }
+    }
+    return worst;
+}
+
+static void joining_answered(struct request *request, pst_err_t code, const char *text, const void *response)
+{
+    struct joining *joining = joining_of(request);
+    struct pst_producer *producer = joining->producer;
+    struct transaction *transaction = &producer->transaction;
+    int64_t pause_us = client_option(producer->client, OPTION_RETRY) * 1000;
+
+    if (code == PST_ERR_NONE) {
+        code = error_of(response);
+        text = transaction_error_text(producer, code);
+    }
+    if (coordinator_is_to_blame(code))
+        transaction->coordinator.node = NULL;
+    if (code == KAFKA_CONCURRENT_TRANSACTIONS && pause_us > MARKERS_PAUSE_US)
+        pause_us = MARKERS_PAUSE_US;
+    if (code != PST_ERR_NONE)
+        transaction->join_at_us = client_now_us(producer->client) + pause_us;
+    pthread_mutex_lock(&producer->lock);
+    transaction->joining = false;
+    transaction->has_lost |= response == NULL; /* it may be heard later, and must mean nothing then */
+    pthread_cond_broadcast(&producer->progress);
+    for (size_t i = 0; code == PST_ERR_NONE && i < joining->count; i++)
+        joining->lanes[i]->joined = joining->transaction;
+    if (code != PST_ERR_NONE && !pst_err_is_retriable(code) && code != PST_ERR_CLOSED)
+        transaction_fail(producer, code, text);
+    pthread_mutex_unlock(&producer->lock);
+    if (transaction_error_is_fatal(code))
+        producer_end(producer, code, text);
+    producer_pump(producer);
+}
+
+static int compare_lanes(const void *a, const void *b)
+{
+    const struct outlet_lane *left = *(struct outlet_lane *const *)a,
+                             *right = *(struct outlet_lane *const *)b;
+
+    return ((uintptr_t)left->outlet > (uintptr_t)right->outlet) -
+           ((uintptr_t)left->outlet < (uintptr_t)right->outlet);
+}
+
+/* With the lock.  NULL: nothing wants to join, or out of memory. */
+static struct joining *collect_joining(struct pst_producer *producer)
+{
+    struct joining *joining = calloc(1, sizeof *joining);
+    size_t count = 0;
+
+    LIST_FOR_EACH (link, &producer->active)
+        count +=
+            outlet_lane_of(CONTAINER_OF(link, struct lane, link))->joined != producer->transaction.number;
+    if (joining != NULL)
+        joining->lanes = calloc(count + 1, sizeof(struct outlet_lane *));
+    if (count == 0 || joining == NULL || joining->lanes == NULL) {
+        if (joining != NULL)
+            free(joining->lanes);
+        free(joining);
+        return NULL;
+    }
+    LIST_FOR_EACH (link, &producer->active) {
+        struct outlet_lane *lane = outlet_lane_of(CONTAINER_OF(link, struct lane, link));
+
+        if (lane->joined != producer->transaction.number)
+            joining->lanes[joining->count++] = lane;
+    }
+    qsort(joining->lanes, joining->count, sizeof(struct outlet_lane *), compare_lanes);
+    joining->producer = producer;
+    joining->transaction = producer->transaction.number;
+    producer->transaction.is_known = true;
+    producer->transaction.joining = true;
+    return joining;
+}
+
+int64_t transaction_join(struct pst_producer *producer)
+{
+    struct transaction *transaction = &producer->transaction;
+    struct joining *joining;
+
+    if (transaction->joining)
+        return INT64_MAX;
+    if (client_now_us(producer->client) < transaction->join_at_us)
+        return transaction->join_at_us;
+    if (transaction->coordinator.node == NULL) {
+        coordinator_seek(&transaction->coordinator);
+        return transaction->coordinator.seeking ? INT64_MAX : transaction->coordinator.seek_at_us;
+    }
+    pthread_mutex_lock(&producer->lock);
+    joining = collect_joining(producer);
+    pthread_mutex_unlock(&producer->lock);
+    if (joining == NULL)
+        return INT64_MAX;
+    joining->request = (struct request){.api_key = API_ADD_PARTITIONS_TO_TXN,
+                                        .version_max = 3,
+                                        .schema = &add_partitions_to_txn_request_schema,
+                                        .response_schema = &add_partitions_to_txn_response_schema,
+                                        .fill = fill_joining,
+                                        .answered = joining_answered,
+                                        .free_request = free_joining};
+    request_send(producer->client, &joining->request,
+                 cluster_channel(&producer->client->cluster, transaction->coordinator.node, CHANNEL_CONTROL),
+                 &producer->questions, client_option(producer->client, OPTION_REQUEST_TIMEOUT));
+    return INT64_MAX;
+}

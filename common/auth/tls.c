@@ -1,0 +1,381 @@
+/* From settings to a context. */
+#include "common/auth/tls.h"
+
+#include "common/auth/tls_internal.h"
+#include "common/auth/tls_store.h"
+
+#include <openssl/err.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#define CIPHERS_TEXT_MAX 4096u
+
+/* ---- protocols ---- */
+
+struct protocol {
+    const char *name;
+    int version; /* 0: given up, as by Java's own settings */
+};
+static const struct protocol protocols[] = {
+    {"TLSv1.3", TLS1_3_VERSION}, {"TLSv1.2", TLS1_2_VERSION}, {"TLSv1.1", 0}, {"TLSv1", 0}, {"SSLv3", 0},
+    {"SSLv2Hello", 0},
+};
+
+static const struct protocol *find_protocol(struct str name)
+{
+    for (size_t i = 0; i < sizeof protocols / sizeof *protocols; i++)
+        if (str_equal_text(name, protocols[i].name))
+            return &protocols[i];
+    return NULL;
+}
+
+static enum pst_status set_protocols(SSL_CTX *ssl, const char *names, struct buf *reason)
+{
+    struct str list = str_items(str_of(names == NULL ? "" : names));
+    int lowest = str_is_null(list) ? TLS1_2_VERSION : 0;
+    int highest = str_is_null(list) ? TLS1_3_VERSION : 0;
+    struct str name;
+
+    while (str_next_item(&list, &name)) {
+        const struct protocol *protocol = find_protocol(name);
+
+        if (protocol == NULL) {
+            buf_printf(reason, "ssl.enabled.protocols: %.*s is unknown: take TLSv1.2,TLSv1.3",
+                       STR_FORMAT(name));
+            return PST_INVALID;
+        }
+        if (protocol->version == 0)
+            continue;
+        if (lowest == 0 || protocol->version < lowest)
+            lowest = protocol->version;
+        if (protocol->version > highest)
+            highest = protocol->version;
+    }
+    if (lowest == 0) {
+        buf_printf(reason, "ssl.enabled.protocols=%s: these are no longer safe: take TLSv1.2,TLSv1.3", names);
+        return PST_INVALID;
+    }
+    SSL_CTX_set_min_proto_version(ssl, lowest);
+    SSL_CTX_set_max_proto_version(ssl, highest);
+    return PST_OK;
+}
+
+/* ---- cipher suites: those of TLS 1.3 are another list in OpenSSL, with IANA's names ---- */
+
+static void add_name(struct buf *list, struct str name)
+{
+    if (list->length > 0)
+        buf_put_u8(list, ':');
+    buf_append_str(list, name);
+}
+
+/* The suite's name, or a whole list of OpenSSL's: "HIGH:!aNULL".  "": it knows no such suite. */
+static struct str openssl_name(SSL_CTX *ssl, struct str given)
+{
+    char name[CIPHERS_TEXT_MAX];
+    const char *found;
+
+    if (given.length == 0 || given.length >= sizeof name)
+        return str_of("");
+    memcpy(name, given.at, given.length);
+    name[given.length] = 0;
+    found = OPENSSL_cipher_name(name);
+    if (strcmp(found, "(NONE)") != 0)
+        return str_of(found);
+    return SSL_CTX_set_cipher_list(ssl, name) == 1 ? given : str_of("");
+}
+
+/* Lists written for Java name suites that OpenSSL was built without.  Leaving them out only narrows the
+ * choice. */
+static bool is_iana_suite(struct str name)
+{
+    return memmem(name.at, name.length, "_WITH_", strlen("_WITH_")) != NULL;
+}
+
+static bool set_cipher_lists(SSL_CTX *ssl, struct buf *old, struct buf *new)
+{
+    buf_put_u8(old, 0);
+    buf_put_u8(new, 0);
+    if (old->status != PST_OK || new->status != PST_OK)
+        return false;
+    /* a version without any suite would still be offered */
+    if (old->length == 1)
+        SSL_CTX_set_min_proto_version(ssl, TLS1_3_VERSION);
+    else if (SSL_CTX_set_cipher_list(ssl, (const char *)old->at) != 1)
+        return false;
+    if (new->length == 1)
+        SSL_CTX_set_max_proto_version(ssl, TLS1_2_VERSION);
+    return SSL_CTX_set_ciphersuites(ssl, (const char *)new->at) == 1;
+}
+
+static enum pst_status set_cipher_suites(SSL_CTX *ssl, const char *names, struct buf *reason)
+{
+    struct str list = str_items(str_of(names == NULL ? "" : names));
+    enum pst_status status = PST_OK;
+    struct buf old, new;
+    struct str name;
+
+    if (str_is_null(list))
+        return PST_OK;
+    buf_init(&old, CIPHERS_TEXT_MAX);
+    buf_init(&new, CIPHERS_TEXT_MAX);
+    while (status == PST_OK && str_next_item(&list, &name)) {
+        struct str found = openssl_name(ssl, name);
+
+        if (str_equal_text(name, "TLS_EMPTY_RENEGOTIATION_INFO_SCSV") ||
+            (found.length == 0 && is_iana_suite(name)))
+            continue;
+        if (found.length == 0) {
+            buf_printf(reason,
+                       "ssl.cipher.suites: %.*s is unknown: take IANA's names, as TLS_AES_256_GCM_SHA384",
+                       STR_FORMAT(name));
+            status = PST_INVALID;
+        } else {
+            add_name(strncmp(found.at, "TLS_", 4) == 0 ? &new : &old, found);
+        }
+    }
+    if (status == PST_OK && old.length + new.length == 0) {
+        buf_append_text(
+            reason, "ssl.cipher.suites: OpenSSL has none of them: `openssl ciphers -stdname` lists its own");
+        status = PST_INVALID;
+    }
+    if (status == PST_OK && !set_cipher_lists(ssl, &old, &new)) {
+        buf_printf(reason, "ssl.cipher.suites: %s", tls_openssl_reason());
+        status = PST_INVALID;
+    }
+    buf_free(&old);
+    buf_free(&new);
+    return status;
+}
+
+/* ---- stores ---- */
+
+int64_t tls_time_s(const ASN1_TIME *time)
+{
+    struct tm tm;
+
+    return ASN1_TIME_to_tm(time, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
+}
+
+static int64_t earliest_expiry_s(const struct tls_items *keys)
+{
+    int64_t earliest_s = INT64_MAX;
+
+    for (; keys != NULL; keys = keys->next) {
+        for (int i = 0; i < sk_X509_num(keys->certificates); i++) {
+            int64_t end_s = tls_time_s(X509_get0_notAfter(sk_X509_value(keys->certificates, i)));
+
+            earliest_s = end_s < earliest_s ? end_s : earliest_s;
+        }
+    }
+    return earliest_s;
+}
+
+static enum pst_status use_keys(struct tls_context *context, const struct tls_settings *settings,
+                                struct buf *reason)
+{
+    struct tls_items *keys = &context->keys;
+    struct stack_st_X509 *issuers;
+    enum pst_status status;
+    X509 *own;
+
+    if (!tls_store_is_set(&settings->keys)) {
+        if (!settings->server)
+            return PST_OK;
+        buf_append_text(reason, "ssl.keystore.location is missing: a server needs a key and its certificate");
+        return PST_INVALID;
+    }
+    status = tls_keys_read(&settings->keys, keys, reason);
+    if (status != PST_OK)
+        return status;
+    context->expiry.certificate_s = earliest_expiry_s(keys);
+    if (keys->next != NULL)
+        SSL_CTX_set_cert_cb(context->ssl, tls_choose_key, keys);
+    issuers = sk_X509_dup(keys->certificates);
+    if (issuers == NULL)
+        return PST_NOMEM;
+    own = sk_X509_shift(issuers);
+    if (SSL_CTX_use_cert_and_key(context->ssl, own, keys->key, issuers, 1) != 1) {
+        buf_printf(reason, "the key store's certificate cannot be used: %s", tls_openssl_reason());
+        status = PST_INVALID;
+    }
+    sk_X509_free(issuers);
+    return status;
+}
+
+/* Any certificate that is trusted ends a chain, as in Java, not only those that have signed themselves. */
+static enum pst_status trust_items(SSL_CTX *ssl, const struct tls_items *items, bool server)
+{
+    X509_STORE *store = SSL_CTX_get_cert_store(ssl);
+
+    X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
+    for (int i = 0; i < sk_X509_num(items->certificates); i++) {
+        X509 *certificate = sk_X509_value(items->certificates, i);
+
+        if (X509_STORE_add_cert(store, certificate) != 1 ||
+            (server && SSL_CTX_add_client_CA(ssl, certificate) != 1))
+            return PST_NOMEM;
+    }
+    return PST_OK;
+}
+
+static bool is_directory(const char *path)
+{
+    struct stat info;
+
+    return path != NULL && stat(path, &info) == 0 && S_ISDIR(info.st_mode);
+}
+
+static enum pst_status use_trust(SSL_CTX *ssl, const struct tls_settings *settings, struct buf *reason)
+{
+    struct tls_items items;
+    enum pst_status status;
+
+    if (settings->any_certificate)
+        return PST_OK;
+    if (!tls_store_is_set(&settings->trust)) {
+        if (!settings->server)
+            return SSL_CTX_set_default_verify_paths(ssl) == 1 ? PST_OK : PST_NOMEM;
+        if (settings->client_auth == TLS_CLIENT_AUTH_NONE)
+            return PST_OK;
+        buf_append_text(reason, "ssl.truststore.location is missing: ssl.client.auth wants it, to know whose "
+                                "certificates clients may show");
+        return PST_INVALID;
+    }
+    if (is_directory(settings->trust.location))
+        return SSL_CTX_load_verify_dir(ssl, settings->trust.location) == 1 ? PST_OK : PST_NOMEM;
+    status = tls_trust_read(&settings->trust, &items, reason);
+    if (status != PST_OK)
+        return status;
+    status = trust_items(ssl, &items, settings->server);
+    tls_items_free(&items);
+    return status;
+}
+
+/* ---- */
+
+static int verify_mode(const struct tls_settings *settings)
+{
+    if (settings->any_certificate)
+        return SSL_VERIFY_NONE;
+    if (!settings->server || settings->client_auth == TLS_CLIENT_AUTH_REQUESTED)
+        return SSL_VERIFY_PEER;
+    return settings->client_auth == TLS_CLIENT_AUTH_NONE ? SSL_VERIFY_NONE
+                                                         : SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
+}
+
+static void set_behaviour(SSL_CTX *ssl, const struct tls_settings *settings)
+{
+    SSL_CTX_set_options(ssl, SSL_OP_NO_RENEGOTIATION | SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_NO_TICKET);
+    SSL_CTX_set_mode(ssl, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
+                              SSL_MODE_RELEASE_BUFFERS);
+    /* a peer that sends other things than data must not keep a reader inside of SSL_read */
+    SSL_CTX_clear_mode(ssl, SSL_MODE_AUTO_RETRY);
+    SSL_CTX_set_msg_callback(ssl, tls_on_message);
+    /* connections last: what it takes to resume one costs more than it saves */
+    SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
+    SSL_CTX_set_num_tickets(ssl, 0);
+    SSL_CTX_set_read_ahead(ssl, 1);
+    SSL_CTX_set_dh_auto(ssl, 1);
+    SSL_CTX_set_verify(ssl, verify_mode(settings), settings->any_certificate ? NULL : tls_on_verify);
+    SSL_CTX_set_client_cert_cb(ssl, tls_on_certificate_wanted);
+    if (settings->server) /* the kernel then encrypts what it sends from files; SIGPIPE has to be ignored */
+        SSL_CTX_set_options(ssl, SSL_OP_ENABLE_KTLS | SSL_OP_CIPHER_SERVER_PREFERENCE);
+}
+
+enum pst_status tls_context_new(const struct tls_settings *settings, struct tls_context **ret,
+                                struct buf *reason)
+{
+    struct tls_context *context = calloc(1, sizeof *context);
+    enum pst_status status = PST_NOMEM;
+
+    if (context == NULL)
+        return PST_NOMEM;
+    atomic_init(&context->refs, 1);
+    context->server = settings->server;
+    context->any_host = settings->any_host;
+    context->expiry = (struct tls_expiry){INT64_MAX, INT64_MAX};
+    context->socket = tls_socket_method();
+    context->ssl = SSL_CTX_new(settings->server ? TLS_server_method() : TLS_client_method());
+    if (context->socket != NULL && context->ssl != NULL) {
+        set_behaviour(context->ssl, settings);
+        status = set_protocols(context->ssl, settings->protocols, reason);
+    }
+    if (status == PST_OK)
+        status = set_cipher_suites(context->ssl, settings->cipher_suites, reason);
+    if (status == PST_OK)
+        status = use_keys(context, settings, reason);
+    if (status == PST_OK)
+        status = use_trust(context->ssl, settings, reason);
+    if (status == PST_OK && settings->crl_location != NULL && settings->crl_location[0] != '\0')
+        status = tls_use_crls(context, settings->crl_location, reason);
+    ERR_clear_error();
+    if (status != PST_OK) {
+        tls_context_unref(context);
+        return status;
+    }
+    *ret = context;
+    return PST_OK;
+}
+
+struct tls_context *tls_context_ref(struct tls_context *context)
+{
+    atomic_fetch_add_explicit(&context->refs, 1, memory_order_relaxed);
+    return context;
+}
+
+struct tls_expiry tls_context_expiry(const struct tls_context *context)
+{
+    return context->expiry;
+}
+
+X509 *tls_context_certificate(const struct tls_context *context)
+{
+    return SSL_CTX_get0_certificate(context->ssl);
+}
+
+enum pst_status tls_context_trusts(const struct tls_context *context, const struct tls_context *other,
+                                   struct buf *reason)
+{
+    static const struct tls_side side = {.server = false};
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    struct stack_st_X509 *chain = NULL;
+    enum pst_status status = PST_NOMEM;
+
+    SSL_CTX_get0_chain_certs(other->ssl, &chain);
+    if (check != NULL && X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(context->ssl),
+                                             SSL_CTX_get0_certificate(other->ssl), chain) == 1) {
+        /* a revoked certificate must be replaceable */
+        X509_VERIFY_PARAM_clear_flags(X509_STORE_CTX_get0_param(check),
+                                      X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
+        status = X509_verify_cert(check) == 1 ? PST_OK : PST_DENIED;
+        if (status != PST_OK)
+            tls_explain_refusal(&side, check, reason);
+    }
+    X509_STORE_CTX_free(check);
+    ERR_clear_error();
+    return status;
+}
+
+SSL *tls_context_session(struct tls_context *context)
+{
+    SSL *ssl = SSL_new(context->ssl);
+
+    if (ssl != NULL) { /* what only our own transport understands */
+        SSL_set_read_ahead(ssl, 0);
+        SSL_clear_options(ssl, SSL_OP_ENABLE_KTLS);
+        SSL_set_accept_state(ssl);
+    }
+    return ssl;
+}
+
+void tls_context_unref(struct tls_context *context)
+{
+    if (context == NULL || atomic_fetch_sub_explicit(&context->refs, 1, memory_order_acq_rel) > 1)
+        return;
+    SSL_CTX_free(context->ssl);
+    tls_items_free(&context->keys);
+    BIO_meth_free(context->socket);
+    free(context);
+}

@@ -1,0 +1,80 @@
+/* Certificate revocation lists (ssl.crl.location). */
+#include "common/auth/tls_internal.h"
+#include "common/os/file_ops.h"
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <stdlib.h>
+
+#define CRL_BYTES_MAX (64u << 20)
+
+int tls_excuse_crl(int fine, X509_STORE_CTX *check)
+{
+    int depth = X509_STORE_CTX_get_error_depth(check);
+    int error = X509_STORE_CTX_get_error(check);
+    bool is_anchor = depth == sk_X509_num(X509_STORE_CTX_get0_chain(check)) - 1;
+
+    if (fine)
+        return fine;
+    /* the issuer of a trust anchor is unknown, so its CRL cannot be validated */
+    if (!(error == X509_V_ERR_UNABLE_TO_GET_CRL && (depth > 0 || is_anchor)) &&
+        !(error == X509_V_ERR_UNABLE_TO_GET_CRL_ISSUER && is_anchor))
+        return 0;
+    X509_STORE_CTX_set_error(check, X509_V_OK);
+    return 1;
+}
+
+/* Takes over the list. */
+static enum pst_status add_crl(struct tls_context *context, X509_CRL *crl)
+{
+    const ASN1_TIME *next_update = X509_CRL_get0_nextUpdate(crl);
+    bool added = X509_STORE_add_crl(SSL_CTX_get_cert_store(context->ssl), crl) == 1;
+
+    if (next_update != NULL && tls_time_s(next_update) < context->expiry.crl_s)
+        context->expiry.crl_s = tls_time_s(next_update);
+    X509_CRL_free(crl);
+    return added ? PST_OK : PST_NOMEM;
+}
+
+/* Any number of lists in PEM, or one in DER.  PST_INVALID: there is none, or one is damaged. */
+static enum pst_status add_crls(struct tls_context *context, const char *content, size_t length)
+{
+    const unsigned char *der = (const unsigned char *)content;
+    X509_CRL *crl = d2i_X509_CRL(NULL, &der, (long)length);
+    enum pst_status status = PST_INVALID;
+    BIO *text;
+
+    if (crl != NULL && der == (const unsigned char *)content + length)
+        return add_crl(context, crl);
+    X509_CRL_free(crl);
+    ERR_clear_error();
+    text = BIO_new_mem_buf(content, (int)length);
+    if (text == NULL)
+        return PST_NOMEM;
+    while (status != PST_NOMEM && (crl = PEM_read_bio_X509_CRL(text, NULL, NULL, NULL)) != NULL)
+        status = add_crl(context, crl);
+    if (status == PST_OK && ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE)
+        status = PST_INVALID;
+    BIO_free(text);
+    return status;
+}
+
+enum pst_status tls_use_crls(struct tls_context *context, const char *path, struct buf *reason)
+{
+    X509_STORE *store = SSL_CTX_get_cert_store(context->ssl);
+    char *content = NULL;
+    size_t length = 0;
+    enum pst_status status = file_read_all(path, CRL_BYTES_MAX, &content, &length);
+
+    if (status != PST_OK) {
+        buf_printf(reason, "ssl.crl.location: %s cannot be read: %s", path, pst_status_text(status));
+        return status;
+    }
+    status = add_crls(context, content, length);
+    free(content);
+    if (status == PST_INVALID)
+        buf_printf(reason, "ssl.crl.location: %s holds no CRL in PEM or DER, or a damaged one", path);
+    X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
+    X509_STORE_set_verify_cb(store, tls_excuse_crl);
+    return status;
+}

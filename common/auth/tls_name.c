@@ -1,0 +1,145 @@
+#include "common/auth/tls_name.h"
+
+#include <openssl/objects.h>
+
+#define REPLACEMENT "\xEF\xBF\xBD" /* U+FFFD */
+
+/* What RFC 2253 has a word for.  Others are written as numbers. */
+static const char *keyword_of(const ASN1_OBJECT *type)
+{
+    switch (OBJ_obj2nid(type)) {
+    case NID_commonName:
+        return "CN";
+    case NID_countryName:
+        return "C";
+    case NID_localityName:
+        return "L";
+    case NID_stateOrProvinceName:
+        return "ST";
+    case NID_organizationName:
+        return "O";
+    case NID_organizationalUnitName:
+        return "OU";
+    case NID_streetAddress:
+        return "STREET";
+    case NID_domainComponent:
+        return "DC";
+    case NID_userId:
+        return "UID";
+    default:
+        return NULL;
+    }
+}
+
+/* Types whose bytes Java takes for UTF-8, whatever they are. */
+static bool holds_text(const ASN1_STRING *value)
+{
+    switch (ASN1_STRING_type(value)) {
+    case V_ASN1_PRINTABLESTRING:
+    case V_ASN1_T61STRING:
+    case V_ASN1_IA5STRING:
+    case V_ASN1_GENERALSTRING:
+    case V_ASN1_BMPSTRING:
+    case V_ASN1_UTF8STRING:
+        return true;
+    default:
+        return false;
+    }
+}
+
+/* The length of the character at `at`, or, with *ret_valid false, of the bytes that one U+FFFD stands for. */
+static size_t character_length(const unsigned char *at, size_t left, bool *ret_valid)
+{
+    unsigned char first = at[0];
+    size_t length = first < 0x80 ? 1 : first < 0xE0 ? 2 : first < 0xF0 ? 3 : 4;
+    unsigned char low = first == 0xE0 ? 0xA0 : first == 0xF0 ? 0x90 : 0x80;
+    unsigned char high = first == 0xF4 ? 0x8F : 0xBF;
+
+    *ret_valid = false;
+    if ((first >= 0x80 && first < 0xC2) || first > 0xF4)
+        return 1;
+    for (size_t i = 1; i < length; i++, low = 0x80, high = 0xBF)
+        if (i == left || at[i] < low || at[i] > high)
+            return i;
+    *ret_valid = first != 0xED || at[1] < 0xA0; /* no surrogates */
+    return length;
+}
+
+static bool is_blank(unsigned char c)
+{
+    return c == ' ' || c == '\r';
+}
+
+static void append_escaped(const ASN1_STRING *value, struct buf *to)
+{
+    const unsigned char *at = ASN1_STRING_get0_data(value);
+    size_t length = (size_t)ASN1_STRING_length(value);
+    size_t lead = 0, trail = length;
+    bool valid;
+
+    while (lead < length && is_blank(at[lead]))
+        lead++;
+    while (trail > lead && is_blank(at[trail - 1]))
+        trail--;
+    for (size_t i = 0, step; i < length; i += step) {
+        step = character_length(at + i, length - i, &valid);
+        if (!valid) {
+            buf_append_text(to, REPLACEMENT);
+        } else if (at[i] == 0) {
+            buf_append_text(to, "\\00");
+        } else {
+            if (i < lead || i >= trail || strchr(",=+<>#;\"\\", at[i]) != NULL)
+                buf_put_u8(to, '\\');
+            buf_append(to, at + i, step);
+        }
+    }
+}
+
+static void append_hex(const ASN1_STRING *value, struct buf *to)
+{
+    unsigned char *der = NULL;
+    int length = i2d_ASN1_PRINTABLE(value, &der);
+
+    buf_put_u8(to, '#');
+    for (int i = 0; i < length; i++)
+        buf_printf(to, "%02x", der[i]);
+    OPENSSL_free(der);
+}
+
+static void append_entry(const X509_NAME_ENTRY *entry, struct buf *to)
+{
+    const ASN1_OBJECT *type = X509_NAME_ENTRY_get_object(entry);
+    const ASN1_STRING *value = X509_NAME_ENTRY_get_data(entry);
+    const char *keyword = keyword_of(type);
+    char number[128] = "";
+
+    if (keyword == NULL)
+        OBJ_obj2txt(number, sizeof number, type, 1);
+    buf_printf(to, "%s=", keyword == NULL ? number : keyword);
+    if (keyword != NULL && holds_text(value))
+        append_escaped(value, to);
+    else
+        append_hex(value, to);
+}
+
+/* Parts with the same X509_NAME_ENTRY_set belong together and keep their order; the last come first. */
+void tls_name_append(const X509_NAME *name, struct buf *to)
+{
+    int end = X509_NAME_entry_count(name);
+
+    while (end > 0) {
+        int set = X509_NAME_ENTRY_set(X509_NAME_get_entry(name, end - 1));
+        int start = end - 1;
+
+        while (start > 0 && X509_NAME_ENTRY_set(X509_NAME_get_entry(name, start - 1)) == set)
+            start--;
+        for (int i = start; i < end; i++) {
+            append_entry(X509_NAME_get_entry(name, i), to);
+            if (i + 1 < end)
+                buf_put_u8(to, '+');
+        }
+        end = start;
+        if (end > 0)
+            buf_put_u8(to, ',');
+    }
+}

@@ -1,0 +1,523 @@
+/* One encrypted connection. */
+#include "common/auth/tls.h"
+
+#include "common/auth/tls_internal.h"
+#include "common/auth/tls_name.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define RECORD_BYTES      SSL3_RT_MAX_PLAIN_LENGTH
+#define TROUBLE_TEXT_MAX  1000u
+#define KEY_UPDATES_MAX   32u /* without any data between them */
+#define PEER_NAME_MAX     65536u
+#define LEFT_OVER_MAX     (256u * 1024) /* read, to no purpose, before a socket is closed */
+#define HOST_NAME_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-"
+
+struct tls_stream {
+    struct tls_context *context;
+    SSL *ssl;
+    struct tls_side side;
+    char *host;           /* a client's */
+    char *name;           /* of the peer; NULL: it has shown no certificate */
+    char *trouble;        /* why the connection has failed, where errno does not say it */
+    unsigned key_updates; /* the peer has sent since its last data */
+    int error;            /* errno of a failure; it stays */
+    bool established;     /* the handshake is done */
+    bool ended;           /* the peer sends nothing more */
+    bool drained;         /* what has left the socket is used up, but for part of a record */
+    bool more;            /* of what is being sent: other records follow at once */
+};
+
+/* ---- the socket as OpenSSL uses it ---- */
+
+/* As OpenSSL's own, but without SIGPIPE, which a library cannot ask its user to ignore.  What the kernel
+ * encrypts goes OpenSSL's way, which tells it what is an alert. */
+static int write_quietly(BIO *socket, const char *from, int length)
+{
+    const struct tls_stream *stream = BIO_get_app_data(socket);
+    ssize_t sent;
+
+    if (BIO_get_ktls_send(socket))
+        return BIO_meth_get_write(BIO_s_socket())(socket, from, length);
+    BIO_clear_retry_flags(socket);
+    sent = send(BIO_get_fd(socket, NULL), from, (size_t)length, MSG_NOSIGNAL | (stream->more ? MSG_MORE : 0));
+    if (sent < 0 && (errno == EAGAIN || errno == EINTR))
+        BIO_set_retry_write(socket);
+    return (int)sent;
+}
+
+BIO_METHOD *tls_socket_method(void)
+{
+    const BIO_METHOD *own = BIO_s_socket();
+    BIO_METHOD *method = BIO_meth_new(BIO_TYPE_SOCKET, "socket without SIGPIPE");
+
+    if (method != NULL && BIO_meth_set_write(method, write_quietly) == 1 &&
+        BIO_meth_set_read(method, BIO_meth_get_read(own)) == 1 &&
+        BIO_meth_set_puts(method, BIO_meth_get_puts(own)) == 1 &&
+        BIO_meth_set_ctrl(method, BIO_meth_get_ctrl(own)) == 1 &&
+        BIO_meth_set_create(method, BIO_meth_get_create(own)) == 1 &&
+        BIO_meth_set_destroy(method, BIO_meth_get_destroy(own)) == 1)
+        return method;
+    BIO_meth_free(method);
+    return NULL;
+}
+
+/* ---- failures ---- */
+
+/* The first one is the cause of all others.  Frees the text. */
+static void keep_trouble(struct tls_stream *stream, struct buf *text)
+{
+    if (stream->trouble == NULL)
+        stream->trouble = str_dup(buf_view(text));
+    buf_free(text);
+}
+
+static void keep_openssl_trouble(struct tls_stream *stream)
+{
+    struct buf text;
+
+    buf_init(&text, TROUBLE_TEXT_MAX);
+    tls_explain_error(&stream->side, &text);
+    keep_trouble(stream, &text);
+}
+
+int tls_on_verify(int fine, X509_STORE_CTX *store)
+{
+    const SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
+    struct tls_stream *stream = SSL_get_app_data(ssl);
+    struct buf text;
+
+    fine = tls_excuse_crl(fine, store);
+    if (fine || stream == NULL)
+        return fine;
+    buf_init(&text, TROUBLE_TEXT_MAX);
+    tls_explain_refusal(&stream->side, store, &text);
+    keep_trouble(stream, &text);
+    return 0;
+}
+
+int tls_on_certificate_wanted(SSL *ssl, X509 **certificate, EVP_PKEY **key)
+{
+    struct tls_stream *stream = SSL_get_app_data(ssl);
+
+    (void)certificate;
+    (void)key;
+    if (stream != NULL)
+        stream->side.certificate_wanted = true;
+    return 0;
+}
+
+void tls_on_message(int sent, int version, int type, const void *bytes, size_t length, SSL *ssl, void *arg)
+{
+    struct tls_stream *stream = SSL_get_app_data(ssl);
+
+    (void)version;
+    (void)arg;
+    if (!sent && stream != NULL && type == SSL3_RT_HANDSHAKE && length > 0 &&
+        *(const uint8_t *)bytes == SSL3_MT_KEY_UPDATE)
+        stream->key_updates++;
+}
+
+static void stream_fail(struct tls_stream *stream, int error)
+{
+    stream->error = error;
+    errno = error;
+}
+
+/* As Java's servers do, and OpenSSL does not: clients know these bytes, and say that this port speaks TLS. */
+static void answer_plain_text(const struct tls_stream *stream)
+{
+    static const uint8_t unexpected_message[] = {0x15, 3, 3, 0, 2, 2, 10};
+
+    send(SSL_get_fd(stream->ssl), unexpected_message, sizeof unexpected_message, MSG_NOSIGNAL);
+}
+
+/* After a call that did not succeed: sets errno as system calls do.  0: the peer sends nothing more. */
+static int after_failure(struct tls_stream *stream, int result, enum transport_wait *ret_wait)
+{
+    int error = errno;
+    int kind = SSL_get_error(stream->ssl, result);
+
+    *ret_wait = kind == SSL_ERROR_WANT_WRITE ? TRANSPORT_WAITS_TO_SEND : TRANSPORT_WAITS_TO_RECEIVE;
+    if (kind == SSL_ERROR_WANT_READ || kind == SSL_ERROR_WANT_WRITE) {
+        errno = EAGAIN;
+        return -1;
+    }
+    if (kind == SSL_ERROR_ZERO_RETURN) {
+        stream->ended = true;
+        return 0;
+    }
+    if (kind == SSL_ERROR_SSL) {
+        if (!stream->established && stream->side.server && tls_error_is_foreign())
+            answer_plain_text(stream);
+        keep_openssl_trouble(stream);
+        error = EPROTO;
+    }
+    stream_fail(stream, error == 0 ? ECONNRESET : error);
+    return -1;
+}
+
+static const char *tls_trouble(const struct transport *transport)
+{
+    const struct tls_stream *stream = transport->state;
+
+    return stream == NULL ? NULL : stream->trouble;
+}
+
+/* ---- handshake ---- */
+
+static bool note_peer_name(struct tls_stream *stream)
+{
+    const X509 *certificate = SSL_get0_peer_certificate(stream->ssl);
+    struct buf name;
+
+    if (certificate == NULL)
+        return true;
+    buf_init(&name, PEER_NAME_MAX);
+    tls_name_append(X509_get_subject_name(certificate), &name);
+    if (name.status == PST_OK)
+        stream->name = str_dup(buf_view(&name));
+    buf_free(&name);
+    return stream->name != NULL;
+}
+
+static void note_silent_peer(struct tls_stream *stream)
+{
+    struct buf text;
+
+    buf_init(&text, TROUBLE_TEXT_MAX);
+    buf_append_text(&text, stream->side.server ? "the client has closed the connection during the handshake"
+                                               : "the broker has closed the connection during the handshake: "
+                                                 "is this port encrypted (security.protocol)?");
+    keep_trouble(stream, &text);
+}
+
+static int tls_handshake(struct transport *transport, enum transport_wait *ret_wait, struct buf *reason)
+{
+    struct tls_stream *stream = transport->state;
+    int result;
+
+    if (stream == NULL) {
+        errno = ENOMEM;
+        buf_append_text(reason, "out of memory");
+        return -1;
+    }
+    ERR_clear_error();
+    errno = 0;
+    result = stream->error == 0 ? SSL_do_handshake(stream->ssl) : -1;
+    if (result == 1) {
+        stream->established = note_peer_name(stream);
+        if (stream->established)
+            return 0;
+        stream_fail(stream, ENOMEM);
+    } else if (stream->error == 0) {
+        bool ended = after_failure(stream, result, ret_wait) == 0;
+
+        if (ended || errno == ECONNRESET || errno == EPIPE) {
+            note_silent_peer(stream);
+            stream_fail(stream, ECONNRESET);
+        }
+    }
+    if (errno != EAGAIN) {
+        int error = errno;
+
+        buf_append_text(reason, transport_trouble(transport));
+        errno = error;
+    }
+    return -1;
+}
+
+static const char *tls_peer_name(const struct transport *transport)
+{
+    const struct tls_stream *stream = transport->state;
+
+    return stream == NULL ? NULL : stream->name;
+}
+
+/* ---- receiving ---- */
+
+static bool can_go_on(const struct tls_stream *stream)
+{
+    if (stream != NULL && stream->error == 0)
+        return true;
+    errno = stream == NULL ? ENOMEM : stream->error;
+    return false;
+}
+
+/* Record after record, as long as there is room: one system call mostly brings several. */
+static ssize_t tls_receive(struct transport *transport, void *to, size_t room)
+{
+    struct tls_stream *stream = transport->state;
+    enum transport_wait ignored;
+    size_t done = 0;
+
+    if (!can_go_on(stream))
+        return -1;
+    stream->drained = false;
+    while (done < room && !stream->ended) {
+        size_t got;
+        int result;
+
+        ERR_clear_error();
+        errno = 0;
+        result = SSL_read_ex(stream->ssl, (uint8_t *)to + done, room - done, &got);
+        if (result == 1) {
+            stream->key_updates = 0;
+            done += got;
+            stream->drained = SSL_has_pending(stream->ssl) == 0;
+            if (stream->drained)
+                break;
+        } else if (after_failure(stream, result, &ignored) < 0) {
+            stream->drained = errno == EAGAIN;
+            if (stream->key_updates > KEY_UPDATES_MAX)
+                stream_fail(stream, EPROTO);
+            return done > 0 ? (ssize_t)done : -1;
+        }
+    }
+    return (ssize_t)done;
+}
+
+static size_t tls_buffered(const struct transport *transport)
+{
+    const struct tls_stream *stream = transport->state;
+    int ready;
+
+    if (stream == NULL || stream->error != 0 || stream->ended)
+        return 1; /* the news of it */
+    if (stream->drained || !SSL_has_pending(stream->ssl))
+        return 0;
+    ready = SSL_pending(stream->ssl);
+    return ready > 0 ? (size_t)ready : 1;
+}
+
+/* ---- sending ---- */
+
+struct parts {
+    const struct iovec *at;
+    int count;
+    size_t used; /* of the first one */
+};
+
+static void parts_skip(struct parts *parts, size_t length)
+{
+    parts->used += length;
+    while (parts->count > 0 && parts->used == parts->at->iov_len) {
+        parts->at++;
+        parts->count--;
+        parts->used = 0;
+    }
+}
+
+/* What the next record holds.  Long parts are encrypted from where they are, short ones gathered first: each
+ * record costs both sides the work for about a kilobyte. */
+static size_t next_record(struct parts *parts, uint8_t gathered[RECORD_BYTES], const uint8_t **ret)
+{
+    size_t length = parts->at->iov_len - parts->used;
+    size_t have = 0;
+
+    if (length >= RECORD_BYTES || parts->count == 1) {
+        length = length < RECORD_BYTES ? length : RECORD_BYTES;
+        *ret = (const uint8_t *)parts->at->iov_base + parts->used;
+        parts_skip(parts, length);
+        return length;
+    }
+    while (parts->count > 0 && have < RECORD_BYTES) {
+        length = parts->at->iov_len - parts->used;
+        length = length < RECORD_BYTES - have ? length : RECORD_BYTES - have;
+        memcpy(gathered + have, (const uint8_t *)parts->at->iov_base + parts->used, length);
+        have += length;
+        parts_skip(parts, length);
+    }
+    *ret = gathered;
+    return have;
+}
+
+/* Where the peer has closed the connection, an alert that says why may still lie in the socket. */
+static void look_for_alert(struct tls_stream *stream)
+{
+    uint8_t answer[4096];
+    size_t got;
+
+    ERR_clear_error();
+    for (size_t seen = 0; seen < LEFT_OVER_MAX; seen += got)
+        if (SSL_read_ex(stream->ssl, answer, sizeof answer, &got) != 1)
+            break;
+    if (ERR_peek_last_error() != 0)
+        keep_openssl_trouble(stream);
+}
+
+static ssize_t tls_send(struct transport *transport, const struct iovec *parts, int count, bool more)
+{
+    struct tls_stream *stream = transport->state;
+    struct parts left = {.at = parts, .count = count};
+    uint8_t gathered[RECORD_BYTES];
+    enum transport_wait ignored;
+    size_t done = 0;
+
+    if (!can_go_on(stream))
+        return -1;
+    parts_skip(&left, 0);
+    while (left.count > 0) {
+        const uint8_t *from;
+        size_t length = next_record(&left, gathered, &from);
+        size_t sent;
+        int result;
+
+        stream->more = more || left.count > 0;
+        ERR_clear_error();
+        errno = 0;
+        result = SSL_write_ex(stream->ssl, from, length, &sent);
+        stream->more = false;
+        if (result != 1) {
+            if (after_failure(stream, result, &ignored) == 0)
+                stream_fail(stream, EPIPE);
+            if (errno == EPIPE || errno == ECONNRESET) {
+                look_for_alert(stream);
+                errno = stream->error;
+            }
+            return done > 0 ? (ssize_t)done : -1;
+        }
+        done += sent;
+    }
+    return (ssize_t)done;
+}
+
+static ssize_t tls_send_file(struct transport *transport, int file, off_t position, size_t length)
+{
+    struct tls_stream *stream = transport->state;
+    enum transport_wait ignored;
+    ssize_t sent;
+
+    if (!can_go_on(stream))
+        return -1;
+    if (!BIO_get_ktls_send(SSL_get_wbio(stream->ssl))) {
+        errno = ENOSYS;
+        return -1;
+    }
+    ERR_clear_error();
+    errno = 0;
+    sent = SSL_sendfile(stream->ssl, file, position, length, 0);
+    if (sent < 0 && after_failure(stream, -1, &ignored) == 0)
+        stream_fail(stream, EPIPE);
+    return sent;
+}
+
+/* ---- beginning and end ---- */
+
+/* A socket that is closed with bytes unread resets the connection, and the peer may lose the alert. */
+static void let_alert_pass(int fd)
+{
+    uint8_t bytes[4096];
+    ssize_t got;
+
+    shutdown(fd, SHUT_WR);
+    for (size_t seen = 0; seen < LEFT_OVER_MAX; seen += (size_t)got) {
+        got = recv(fd, bytes, sizeof bytes, MSG_DONTWAIT);
+        if (got <= 0)
+            break;
+    }
+}
+
+static void stream_free(struct tls_stream *stream)
+{
+    SSL_free(stream->ssl);
+    tls_context_unref(stream->context);
+    free(stream->name);
+    free(stream->trouble);
+    free(stream->host);
+    free(stream);
+}
+
+static void tls_close(struct transport *transport)
+{
+    struct tls_stream *stream = transport->state;
+
+    if (stream != NULL) {
+        ERR_clear_error();
+        if (stream->error != 0)
+            let_alert_pass(transport->fd);
+        else if (stream->established)
+            SSL_shutdown(stream->ssl);
+        ERR_clear_error();
+        stream_free(stream);
+    }
+    close(transport->fd);
+}
+
+static const struct transport_kind encrypted = {
+    .handshake = tls_handshake,
+    .peer_name = tls_peer_name,
+    .trouble = tls_trouble,
+    .receive = tls_receive,
+    .send = tls_send,
+    .send_file = tls_send_file,
+    .buffered = tls_buffered,
+    .close = tls_close,
+};
+
+/* The certificate must be for this host.  Java's servers end the connection over a name that has other than
+ * these letters; an address is no name. */
+static bool expect_host(struct tls_stream *stream, const char *host)
+{
+    X509_VERIFY_PARAM *wanted = SSL_get0_param(stream->ssl);
+    size_t length = strcspn(host, "%"); /* fe80::1%eth0 */
+    struct in6_addr address;
+
+    stream->host = str_dup(str_of_bytes(host, length));
+    if (stream->host == NULL)
+        return false;
+    stream->side.host = stream->host;
+    if (inet_pton(AF_INET, stream->host, &address) == 1 || inet_pton(AF_INET6, stream->host, &address) == 1)
+        return stream->context->any_host || X509_VERIFY_PARAM_set1_ip_asc(wanted, stream->host) == 1;
+    if (length > 1 && stream->host[length - 1] == '.')
+        stream->host[length - 1] = 0;
+    if (strspn(stream->host, HOST_NAME_LETTERS) == strlen(stream->host))
+        SSL_set_tlsext_host_name(stream->ssl, stream->host);
+    X509_VERIFY_PARAM_set_hostflags(wanted, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
+    return stream->context->any_host || X509_VERIFY_PARAM_set1_host(wanted, stream->host, 0) == 1;
+}
+
+static struct tls_stream *stream_new(struct tls_context *context, int fd, const char *host)
+{
+    struct tls_stream *stream = calloc(1, sizeof *stream);
+    BIO *socket;
+
+    if (stream == NULL) {
+        tls_context_unref(context);
+        return NULL;
+    }
+    stream->context = context;
+    stream->side.server = context->server;
+    stream->ssl = SSL_new(context->ssl);
+    socket = BIO_new(context->socket);
+    if (stream->ssl == NULL || socket == NULL) {
+        BIO_free(socket);
+        stream_free(stream);
+        return NULL;
+    }
+    BIO_set_fd(socket, fd, BIO_NOCLOSE);
+    BIO_set_app_data(socket, stream);
+    SSL_set_app_data(stream->ssl, stream);
+    SSL_set_bio(stream->ssl, socket, socket);
+    if (context->server) {
+        SSL_set_accept_state(stream->ssl);
+    } else {
+        SSL_set_connect_state(stream->ssl);
+        if (host != NULL && !expect_host(stream, host)) {
+            stream_free(stream);
+            return NULL;
+        }
+    }
+    return stream;
+}
+
+struct transport transport_tls(struct tls_context *context, int fd, const char *host)
+{
+    return (struct transport){.kind = &encrypted, .fd = fd, .state = stream_new(context, fd, host)};
+}

@@ -1,3 +1,0 @@
-#include "common/delay_point.h"
-
-void (*delay_point_hook)(enum delay_point point);

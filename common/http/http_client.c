@@ -1,0 +1,267 @@
+#include "common/http/http_client.h"
+
+#include "common/os/clock.h"
+
+#include <errno.h>
+#include <netdb.h>
+#include <openssl/crypto.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define READ_BYTES 16384u
+
+/* ---- URLs ---- */
+
+bool http_url_parse(const char *text, struct http_url *ret)
+{
+    const char *host, *port, *path;
+    size_t host_length;
+
+    *ret = (struct http_url){0};
+    if (strncasecmp(text, "https://", 8) == 0)
+        ret->encrypted = true;
+    else if (strncasecmp(text, "http://", 7) != 0)
+        return false;
+    host = text + (ret->encrypted ? 8 : 7);
+    path = host + strcspn(host, "/?#");
+    if (memchr(host, '@', (size_t)(path - host)) != NULL || strpbrk(text, " \t\r\n") != NULL)
+        return false;
+    port = memrchr(host, ':', (size_t)(path - host));
+    if (host[0] == '[') {
+        const char *close = memchr(host, ']', (size_t)(path - host));
+
+        if (close == NULL)
+            return false;
+        port = close[1] == ':' ? close + 1 : NULL;
+        host_length = (size_t)(close - ++host);
+    } else {
+        host_length = (size_t)((port == NULL ? path : port) - host);
+    }
+    ret->authority = str_dup(
+        str_of_bytes(text + (ret->encrypted ? 8 : 7), (size_t)(path - text) - (ret->encrypted ? 8 : 7)));
+    ret->host = str_dup(str_of_bytes(host, host_length));
+    ret->port = port == NULL ? strdup(ret->encrypted ? "443" : "80")
+                             : str_dup(str_of_bytes(port + 1, (size_t)(path - port - 1)));
+    if (asprintf(&ret->target, "%s%.*s", path[0] == '/' ? "" : "/", (int)strcspn(path, "#"), path) < 0)
+        ret->target = NULL;
+    return host_length > 0 && ret->authority != NULL && ret->host != NULL && ret->port != NULL &&
+           ret->port[0] != '\0' && ret->target != NULL;
+}
+
+bool http_url_resolve(const struct http_url *base, const char *location, struct http_url *ret)
+{
+    const char *scheme = base->encrypted ? "https" : "http";
+    size_t kept = strcspn(base->target, "?"); /* how much of the base's target comes before the location */
+    char *text;
+    int length;
+    bool parsed;
+
+    if (location[strcspn(location, ":/?#")] == ':')
+        return http_url_parse(location, ret);
+    while (location[0] != '?' && kept > 0 && (location[0] == '/' || base->target[kept - 1] != '/'))
+        kept--;
+    if (strncmp(location, "//", 2) == 0)
+        length = asprintf(&text, "%s:%s", scheme, location);
+    else
+        length = asprintf(&text, "%s://%s%.*s%s", scheme, base->authority, (int)kept, base->target, location);
+    *ret = (struct http_url){0};
+    if (length < 0)
+        return false;
+    parsed = http_url_parse(text, ret);
+    free(text);
+    return parsed;
+}
+
+void http_url_free(struct http_url *url)
+{
+    free(url->authority);
+    free(url->host);
+    free(url->port);
+    free(url->target);
+    *url = (struct http_url){0};
+}
+
+/* ---- waiting for the socket ---- */
+
+struct talk {
+    struct transport transport;
+    int64_t until_us;
+    int cancel_fd; /* -1: none */
+    struct buf *reason;
+};
+
+/* PST_TIMEOUT: the time is up, or the request was cancelled. */
+static enum pst_status await_socket(const struct talk *talk, int fd, short events)
+{
+    int64_t left_us = talk->until_us - clock_monotonic_us(&real_clock);
+    struct pollfd fds[] = {{.fd = fd, .events = events}, {.fd = talk->cancel_fd, .events = POLLIN}};
+
+    if (left_us <= 0 || poll(fds, 2, (int)(left_us / 1000) + 1) == 0 || fds[1].revents != 0) {
+        buf_append_text(talk->reason, "it does not answer in time");
+        return PST_TIMEOUT;
+    }
+    return PST_OK;
+}
+
+/* ---- connecting ---- */
+
+/* False: errno says why. */
+static bool connect_to(const struct talk *talk, const struct addrinfo *address, int *ret_fd)
+{
+    int fd = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    socklen_t size = sizeof(int);
+    int error = 0;
+
+    if (fd < 0)
+        return false;
+    if (connect(fd, address->ai_addr, address->ai_addrlen) != 0) {
+        error = errno;
+        if (error == EINPROGRESS && await_socket(talk, fd, POLLOUT) != PST_OK)
+            error = ETIMEDOUT;
+        else if (error == EINPROGRESS && getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0)
+            error = errno;
+    }
+    if (error == 0) {
+        *ret_fd = fd;
+        return true;
+    }
+    close(fd);
+    errno = error;
+    return false;
+}
+
+static enum pst_status connect_to_any(struct talk *talk, const struct http_url *url, int *ret_fd)
+{
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV}, *addresses;
+    int error = getaddrinfo(url->host, url->port, &hints, &addresses);
+    enum pst_status status = PST_IO;
+
+    if (error != 0) {
+        buf_append_text(talk->reason, gai_strerror(error));
+        return status;
+    }
+    for (const struct addrinfo *at = addresses; at != NULL && status != PST_OK; at = at->ai_next) {
+        buf_reset(talk->reason);
+        if (connect_to(talk, at, ret_fd))
+            status = PST_OK;
+        else if (talk->reason->length == 0)
+            buf_printf(talk->reason, "cannot connect: %s", strerror(errno));
+    }
+    freeaddrinfo(addresses);
+    return status;
+}
+
+static enum pst_status agree(struct talk *talk)
+{
+    enum transport_wait wait = TRANSPORT_WAITS_TO_SEND;
+    enum pst_status status = PST_OK;
+
+    while (status == PST_OK && transport_handshake(&talk->transport, &wait, talk->reason) != 0) {
+        if (errno != EAGAIN && errno != EINTR)
+            return errno == EPROTO ? PST_DENIED : PST_IO;
+        status = await_socket(talk, talk->transport.fd, wait == TRANSPORT_WAITS_TO_SEND ? POLLOUT : POLLIN);
+    }
+    return status;
+}
+
+/* ---- the request and its answer ---- */
+
+static enum pst_status send_text(struct talk *talk, struct str text)
+{
+    while (text.length > 0) {
+        struct iovec part = {(void *)(uintptr_t)text.at, text.length};
+        ssize_t sent = transport_send(&talk->transport, &part, 1, false);
+        enum pst_status status = PST_OK;
+
+        if (sent >= 0)
+            text = str_of_bytes(text.at + sent, text.length - (size_t)sent);
+        else if (errno == EAGAIN || errno == EINTR)
+            status = await_socket(talk, talk->transport.fd, POLLOUT);
+        else
+            status = PST_IO;
+        if (status == PST_IO)
+            buf_append_text(talk->reason, transport_trouble(&talk->transport));
+        if (status != PST_OK)
+            return status;
+    }
+    return PST_OK;
+}
+
+static enum pst_status receive_answer(struct talk *talk, struct http_client_response *response,
+                                      struct buf *ret)
+{
+    enum pst_status status = PST_AGAIN;
+    struct buf bytes;
+
+    buf_init(&bytes, HTTP_RESPONSE_BYTES_MAX);
+    while (status == PST_AGAIN) {
+        uint8_t *to = buf_reserve(&bytes, READ_BYTES);
+        ssize_t count = to == NULL ? -1 : transport_receive(&talk->transport, to, READ_BYTES);
+
+        if (to == NULL) {
+            status = bytes.status;
+            buf_append_text(talk->reason, "its answer is too long");
+        } else if (count >= 0) {
+            bytes.length += (size_t)count;
+            status = http_response_read(buf_view(&bytes), count == 0, response, ret);
+            if (status != PST_OK && status != PST_AGAIN)
+                buf_append_text(talk->reason, "its answer is not HTTP, or is cut short");
+        } else if (errno == EAGAIN || errno == EINTR) {
+            status = await_socket(talk, talk->transport.fd, POLLIN);
+            if (status == PST_OK)
+                status = PST_AGAIN;
+        } else {
+            buf_append_text(talk->reason, transport_trouble(&talk->transport));
+            status = PST_IO;
+        }
+    }
+    buf_free(&bytes);
+    return status;
+}
+
+static enum pst_status converse(struct talk *talk, const struct http_client_request *request,
+                                struct http_client_response *response, struct buf *ret)
+{
+    enum pst_status status = agree(talk);
+    struct buf text;
+
+    if (status != PST_OK)
+        return status;
+    buf_init(&text, HTTP_RESPONSE_BYTES_MAX);
+    buf_printf(&text, "%s %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n",
+               str_is_null(request->body) ? "GET" : "POST", request->url->target, request->url->authority);
+    if (!str_is_null(request->body))
+        buf_printf(&text, "Content-Length: %zu\r\n", request->body.length);
+    buf_printf(&text, "%s\r\n%.*s", request->headers, (int)request->body.length,
+               str_is_null(request->body) ? "" : request->body.at);
+    status = text.status;
+    if (status == PST_OK)
+        status = send_text(talk, buf_view(&text));
+    OPENSSL_cleanse(text.at, text.length);
+    buf_free(&text);
+    return status == PST_OK ? receive_answer(talk, response, ret) : status;
+}
+
+enum pst_status http_client_send(const struct http_client_request *request,
+                                 struct http_client_response *response, struct buf *ret, struct buf *reason)
+{
+    struct talk talk = {.until_us = clock_monotonic_us(&real_clock) + request->timeout_ms * 1000,
+                        .cancel_fd = request->cancel_fd == NULL ? -1 : *request->cancel_fd,
+                        .reason = reason};
+    enum pst_status status;
+    int fd;
+
+    status = connect_to_any(&talk, request->url, &fd);
+    if (status != PST_OK)
+        return status;
+    talk.transport = request->url->encrypted
+                         ? transport_tls(tls_context_ref(request->tls), fd, request->url->host)
+                         : transport_plain(fd);
+    status = converse(&talk, request, response, ret);
+    transport_close(&talk.transport);
+    return status;
+}

@@ -1,0 +1,53 @@
+/* A small HTTP/1.1 client for identity providers: one request for each connection.
+ *
+ * Threads: any.  The calls block, so an event loop must not make them. */
+#ifndef PENSTOCK_COMMON_HTTP_HTTP_CLIENT_H
+#define PENSTOCK_COMMON_HTTP_HTTP_CLIENT_H
+
+#include "common/auth/tls.h"
+#include "common/buf.h"
+
+#define HTTP_RESPONSE_BYTES_MAX (1u << 20) /* with its headers */
+#define HTTP_LOCATION_BYTES_MAX 4096u
+
+struct http_url {
+    bool encrypted;  /* https */
+    char *authority; /* host and port as they were written */
+    char *host;
+    char *port;
+    char *target; /* "/path?query" */
+};
+
+/* False: no http or https URL, or no memory.  Call http_url_free in either case. */
+MUST_CHECK bool http_url_parse(const char *text, struct http_url *ret);
+/* The same for the Location of a redirect from `base`, which may be relative. */
+MUST_CHECK bool http_url_resolve(const struct http_url *base, const char *location, struct http_url *ret);
+void http_url_free(struct http_url *url);
+
+struct http_client_request {
+    const struct http_url *url;
+    struct tls_context *tls; /* borrowed; for https */
+    const char *headers;     /* lines, each with \r\n, other than Host, Content-Length and Connection */
+    struct str body;         /* null: GET; otherwise POST */
+    int64_t timeout_ms;      /* for everything but the DNS lookup */
+    const int *cancel_fd;    /* the request fails when this descriptor becomes readable; may be NULL */
+};
+
+struct http_client_response {
+    int code;                               /* 200 and so on */
+    char location[HTTP_LOCATION_BYTES_MAX]; /* "": the header is missing or too long */
+};
+
+/* Sends the request and puts the response's body into `body`.  Does not follow redirects.  PST_IO,
+ * PST_TIMEOUT, PST_INVALID, PST_FULL, PST_DENIED (TLS), PST_NOMEM: `reason`, which must be empty, says why.
+ */
+MUST_CHECK enum pst_status http_client_send(const struct http_client_request *request,
+                                            struct http_client_response *ret, struct buf *body,
+                                            struct buf *reason);
+
+/* Parses the bytes of a response that have arrived so far; `ended`: no more will.  PST_AGAIN: the response is
+ * incomplete; PST_INVALID. */
+MUST_CHECK enum pst_status http_response_read(struct str bytes, bool ended, struct http_client_response *ret,
+                                              struct buf *body);
+
+#endif

@@ -1,0 +1,34 @@
+/* Access to the mapped pages of a file that reports a fault instead of dying of it.
+ *
+ * The kernel sends SIGBUS to a thread that touches a page which lies beyond the end of its file, cannot be
+ * read from the device or cannot be given a block.  The functions below turn that signal into a result, with
+ * no system call unless the fault happens.  A SIGBUS at any other address or moment goes to the handler that
+ * was there before, and so ends the process by default.
+ *
+ * Threads: any thread that does not block SIGBUS. */
+#ifndef PENSTOCK_COMMON_OS_MAPPED_COPY_H
+#define PENSTOCK_COMMON_OS_MAPPED_COPY_H
+
+#include "common/status.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+
+/* Installs the handler of SIGBUS unless it is installed.  The `map` of file_ops calls it, so a process that
+ * maps no file keeps its signals as they are. */
+void mapped_guard_install(void);
+
+/* Copies into mapped memory; large copies bypass the CPU's caches.  A release store that follows publishes
+ * the bytes.  Returns false after a fault in `destination`, of which any part may have been stored. */
+MUST_CHECK bool mapped_copy(void *destination, const void *source, size_t bytes);
+
+/* Returns whether the file still reaches `end`, the address after the last byte stored.  A store beyond the
+ * end of a file does not fault in the file's last page, and is lost; so this reads the first page that starts
+ * at or after `end`, which the caller must have mapped and allocated too. */
+MUST_CHECK bool mapped_file_reaches(const void *end);
+
+/* Calls `access`, which may read and write the `bytes` at `mapped`.  Returns false when a fault there
+ * abandoned the call: `access` must take no lock and allocate nothing.  Calls may nest. */
+MUST_CHECK bool mapped_access(const void *mapped, size_t bytes, void (*access)(void *context), void *context);
+
+#endif

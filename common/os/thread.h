@@ -1,0 +1,23 @@
+/* Starts threads that never receive the application's signals. */
+#ifndef PENSTOCK_COMMON_OS_THREAD_H
+#define PENSTOCK_COMMON_OS_THREAD_H
+
+#include <pthread.h>
+#include <signal.h>
+#include <stdbool.h>
+
+/* As pthread_create, but the new thread has every signal blocked.  The caller's mask stays as it was.  False:
+ * the system refused the thread. */
+static inline bool thread_start_without_signals(pthread_t *ret, void *(*run)(void *), void *arg)
+{
+    sigset_t all, before;
+    bool started;
+
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    started = pthread_create(ret, NULL, run, arg) == 0;
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return started;
+}
+
+#endif

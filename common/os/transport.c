@@ -1,0 +1,113 @@
+#include "common/os/transport.h"
+
+#include <errno.h>
+#include <stdatomic.h>
+#include <stdint.h>
+#include <string.h>
+#include <sys/sendfile.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define PAGE_BYTES      4096u
+#define FILE_STEP_BYTES (32u * 1024)
+
+static ssize_t plain_receive(struct transport *transport, void *to, size_t room)
+{
+    return recv(transport->fd, to, room, 0);
+}
+
+static ssize_t plain_send(struct transport *transport, const struct iovec *parts, int count, bool more)
+{
+    struct msghdr message = {.msg_iov = (struct iovec *)(uintptr_t)parts, .msg_iovlen = (size_t)count};
+
+    return sendmsg(transport->fd, &message, MSG_NOSIGNAL | (more ? MSG_MORE : 0));
+}
+
+static ssize_t plain_send_file(struct transport *transport, int file, off_t position, size_t length)
+{
+    return sendfile(transport->fd, file, &position, length);
+}
+
+static void plain_close(struct transport *transport)
+{
+    close(transport->fd);
+}
+
+static const struct transport_kind plain = {
+    .receive = plain_receive,
+    .send = plain_send,
+    .send_file = plain_send_file,
+    .close = plain_close,
+};
+
+struct transport transport_plain(int fd)
+{
+    return (struct transport){.kind = &plain, .fd = fd};
+}
+
+const char *transport_trouble(const struct transport *transport)
+{
+    int error = errno;
+    const char *trouble = transport->kind->trouble == NULL ? NULL : transport->kind->trouble(transport);
+
+    return trouble == NULL ? strerror(error) : trouble;
+}
+
+/* How many bytes of `scratch` to leave out so that the rest lies in its page as the range lies in the file's:
+ * the kernel copies up to half slower where the two differ by little. */
+static size_t like_the_page(const uint8_t *scratch, size_t scratch_bytes, off_t position)
+{
+    size_t skip = ((size_t)position - (uintptr_t)scratch) % PAGE_BYTES;
+
+    return scratch_bytes < 4 * PAGE_BYTES ? 0 : skip;
+}
+
+/* In steps that stay in the processor's cache between reading and sending.  What the socket does not take has
+ * to be read once more. */
+static ssize_t send_read_bytes(struct transport *transport, int file, off_t position, size_t length,
+                               uint8_t *scratch, size_t scratch_bytes)
+{
+    size_t done = 0;
+
+    while (done < length) {
+        size_t skip = like_the_page(scratch, scratch_bytes, position + (off_t)done);
+        size_t room = scratch_bytes - skip < FILE_STEP_BYTES ? scratch_bytes - skip : FILE_STEP_BYTES;
+        size_t step = length - done < room ? length - done : room;
+        struct iovec part = {.iov_base = scratch + skip};
+        ssize_t got = pread(file, part.iov_base, step, position + (off_t)done);
+        ssize_t sent = got;
+
+        if (got > 0) {
+            part.iov_len = (size_t)got;
+            sent = transport_send(transport, &part, 1, done + (size_t)got < length);
+        }
+        if (sent <= 0)
+            return done > 0 ? (ssize_t)done : sent;
+        done += (size_t)sent;
+        if (sent < got)
+            break;
+    }
+    return (ssize_t)done;
+}
+
+static _Atomic uint64_t sendfile_bytes;
+
+uint64_t transport_sendfile_bytes(void)
+{
+    return atomic_load_explicit(&sendfile_bytes, memory_order_relaxed);
+}
+
+ssize_t transport_send_file(struct transport *transport, int file, off_t position, size_t length,
+                            void *scratch, size_t scratch_bytes)
+{
+    ssize_t done;
+
+    if (transport->kind->send_file != NULL) {
+        done = transport->kind->send_file(transport, file, position, length);
+        if (done > 0)
+            atomic_fetch_add_explicit(&sendfile_bytes, (uint64_t)done, memory_order_relaxed);
+        if (done >= 0 || (errno != EINVAL && errno != ENOSYS)) /* these: not from this file system */
+            return done;
+    }
+    return send_read_bytes(transport, file, position, length, scratch, scratch_bytes);
+}

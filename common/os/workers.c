@@ -1,0 +1,185 @@
+#include "common/os/workers.h"
+
+#include "common/bug.h"
+
+#include <pthread.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+struct workers {
+    pthread_mutex_t lock;
+    pthread_cond_t work;
+    pthread_cond_t idle; /* backlog has become 0 */
+    struct list queue;
+    uint64_t lanes_busy[WORKERS_MAX]; /* one per thread: the lane it runs, 0: none */
+    unsigned thread_count;            /* threads from this index on take no jobs */
+    unsigned started;
+    _Atomic unsigned backlog;
+    bool stopping;
+    char name[11];
+    pthread_t threads[WORKERS_MAX];
+};
+
+struct worker_start {
+    struct workers *workers;
+    unsigned index;
+};
+
+static bool lane_is_busy(const struct workers *workers, uint64_t lane)
+{
+    for (unsigned i = 0; lane != 0 && i < workers->started; i++) {
+        if (workers->lanes_busy[i] == lane)
+            return true;
+    }
+    return false;
+}
+
+/* The first job whose lane is free; those of a busy lane keep their order, as the scan begins at the
+ * oldest. */
+static struct worker_job *next_job(struct workers *workers)
+{
+    LIST_FOR_EACH (link, &workers->queue) {
+        struct worker_job *job = CONTAINER_OF(link, struct worker_job, link);
+
+        if (!lane_is_busy(workers, job->lane))
+            return job;
+    }
+    return NULL;
+}
+
+static void wake_one(struct workers *workers)
+{
+    if (workers->started > workers->thread_count)
+        pthread_cond_broadcast(&workers->work); /* a single signal may reach one that takes no jobs */
+    else
+        pthread_cond_signal(&workers->work);
+}
+
+static void *worker_main(void *arg)
+{
+    struct worker_start start = *(struct worker_start *)arg;
+    struct workers *workers = start.workers;
+    bool has_freed_lane = false;
+
+    free(arg);
+    pthread_mutex_lock(&workers->lock);
+    for (;;) {
+        struct worker_job *job = start.index < workers->thread_count ? next_job(workers) : NULL;
+
+        if (job != NULL) {
+            list_remove(&job->link);
+            workers->lanes_busy[start.index] = job->lane;
+        }
+        if (has_freed_lane && next_job(workers) != NULL) /* mostly this thread has taken what waited */
+            wake_one(workers);
+        has_freed_lane = false;
+        if (job == NULL) {
+            if (workers->stopping && (list_is_empty(&workers->queue) || start.index >= workers->thread_count))
+                break;
+            pthread_cond_wait(&workers->work, &workers->lock);
+            continue;
+        }
+        pthread_mutex_unlock(&workers->lock);
+        job->run(job);
+        pthread_mutex_lock(&workers->lock);
+        if (--workers->backlog == 0)
+            pthread_cond_broadcast(&workers->idle);
+        has_freed_lane = workers->lanes_busy[start.index] != 0;
+        workers->lanes_busy[start.index] = 0;
+    }
+    pthread_cond_broadcast(&workers->work);
+    pthread_mutex_unlock(&workers->lock);
+    return NULL;
+}
+
+static enum pst_status start_worker(struct workers *workers)
+{
+    struct worker_start *start = malloc(sizeof *start);
+    char thread_name[16];
+
+    if (start == NULL)
+        return PST_NOMEM;
+    *start = (struct worker_start){workers, workers->started};
+    if (pthread_create(&workers->threads[workers->started], NULL, worker_main, start) != 0) {
+        free(start);
+        return PST_IO;
+    }
+    snprintf(thread_name, sizeof thread_name, "%s-%u", workers->name, workers->started % 1000);
+    pthread_setname_np(workers->threads[workers->started], thread_name);
+    workers->started++;
+    return PST_OK;
+}
+
+enum pst_status workers_new(const char *name, unsigned thread_count, struct workers **ret)
+{
+    struct workers *workers = calloc(1, sizeof *workers);
+    enum pst_status status = PST_NOMEM;
+
+    if (workers == NULL)
+        return PST_NOMEM;
+    pthread_mutex_init(&workers->lock, NULL);
+    pthread_cond_init(&workers->work, NULL);
+    pthread_cond_init(&workers->idle, NULL);
+    list_init(&workers->queue);
+    snprintf(workers->name, sizeof workers->name, "%s", name);
+    status = workers_resize(workers, thread_count);
+    if (status != PST_OK) {
+        workers_free(workers);
+        return status;
+    }
+    *ret = workers;
+    return PST_OK;
+}
+
+enum pst_status workers_resize(struct workers *workers, unsigned thread_count)
+{
+    enum pst_status status = PST_OK;
+
+    BUG_ON(thread_count == 0 || thread_count > WORKERS_MAX);
+    pthread_mutex_lock(&workers->lock);
+    while (workers->started < thread_count && status == PST_OK)
+        status = start_worker(workers);
+    workers->thread_count = thread_count < workers->started ? thread_count : workers->started;
+    pthread_cond_broadcast(&workers->work); /* there may be jobs for threads that were surplus until now */
+    pthread_mutex_unlock(&workers->lock);
+    return status;
+}
+
+void workers_free(struct workers *workers)
+{
+    if (workers == NULL)
+        return;
+    pthread_mutex_lock(&workers->lock);
+    workers->stopping = true;
+    pthread_cond_broadcast(&workers->work);
+    pthread_mutex_unlock(&workers->lock);
+    for (unsigned i = 0; i < workers->started; i++)
+        pthread_join(workers->threads[i], NULL);
+    pthread_cond_destroy(&workers->idle);
+    pthread_cond_destroy(&workers->work);
+    pthread_mutex_destroy(&workers->lock);
+    free(workers);
+}
+
+void workers_submit(struct workers *workers, struct worker_job *job)
+{
+    pthread_mutex_lock(&workers->lock);
+    list_push_back(&workers->queue, &job->link);
+    workers->backlog++;
+    wake_one(workers);
+    pthread_mutex_unlock(&workers->lock);
+}
+
+void workers_drain(struct workers *workers)
+{
+    pthread_mutex_lock(&workers->lock);
+    while (workers->backlog > 0)
+        pthread_cond_wait(&workers->idle, &workers->lock);
+    pthread_mutex_unlock(&workers->lock);
+}
+
+unsigned workers_backlog(const struct workers *workers)
+{
+    return workers->backlog;
+}

@@ -1,0 +1,64 @@
+#include "protocol/acl.h"
+
+#define CODES_MAX (ACL_OPERATION_MAX + 1)
+
+static const char *const code_names[][CODES_MAX] = {
+    [ACL_FIELD_RESOURCE] = {"UNKNOWN", "ANY", "TOPIC", "GROUP", "CLUSTER", "TRANSACTIONAL_ID",
+                            "DELEGATION_TOKEN", "USER"},
+    [ACL_FIELD_PATTERN] = {"UNKNOWN", "ANY", "MATCH", "LITERAL", "PREFIXED"},
+    [ACL_FIELD_OPERATION] = {"UNKNOWN", "ANY", "ALL", "READ", "WRITE", "CREATE", "DELETE", "ALTER",
+                             "DESCRIBE", "CLUSTER_ACTION", "DESCRIBE_CONFIGS", "ALTER_CONFIGS",
+                             "IDEMPOTENT_WRITE", "CREATE_TOKENS", "DESCRIBE_TOKENS", "TWO_PHASE_COMMIT"},
+    [ACL_FIELD_PERMISSION] = {"UNKNOWN", "ANY", "DENY", "ALLOW"},
+};
+
+bool acl_code_is_known(enum acl_field field, int code)
+{
+    return code > 0 && code < CODES_MAX && code_names[field][code] != NULL;
+}
+
+const char *acl_code_name(enum acl_field field, int code)
+{
+    return code_names[field][acl_code_is_known(field, code) ? code : 0];
+}
+
+int acl_code_of(enum acl_field field, struct str name)
+{
+    for (int code = 1; code < CODES_MAX && code_names[field][code] != NULL; code++) {
+        if (str_equal_text(name, code_names[field][code]))
+            return code;
+    }
+    return 0;
+}
+
+static bool code_fits(int8_t code, int8_t wanted)
+{
+    return wanted == ACL_ANY || wanted == code;
+}
+
+static bool text_fits(struct str text, struct str wanted)
+{
+    return str_is_null(wanted) || str_equal(text, wanted);
+}
+
+static bool begins_with_str(struct str text, struct str start)
+{
+    return text.length >= start.length && memcmp(text.at, start.at, start.length) == 0;
+}
+
+static bool name_fits(const struct acl *acl, const struct acl *filter)
+{
+    if (filter->pattern != ACL_MATCH)
+        return code_fits(acl->pattern, filter->pattern) && text_fits(acl->name, filter->name);
+    if (text_fits(acl->name, filter->name))
+        return true;
+    return acl->pattern == ACL_PREFIXED ? begins_with_str(filter->name, acl->name)
+                                        : str_equal_text(acl->name, ACL_EVERY_NAME);
+}
+
+bool acl_fits(const struct acl *acl, const struct acl *filter)
+{
+    return code_fits(acl->resource, filter->resource) && code_fits(acl->operation, filter->operation) &&
+           code_fits(acl->permission, filter->permission) && name_fits(acl, filter) &&
+           text_fits(acl->principal, filter->principal) && text_fits(acl->host, filter->host);
+}

@@ -1,0 +1,381 @@
+/* From an address to a connection that takes requests: name, socket, keys, versions, login. */
+#include "common/arena.h"
+#include "common/random.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+#include "protocol/link/channel_internal.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define NEGOTIATION_ARENA   (256u * 1024u)
+#define API_VERSIONS_NEWEST 4
+
+void channel_drop_addresses(struct channel *channel)
+{
+    if (channel->addresses != NULL)
+        freeaddrinfo(channel->addresses);
+    channel->addresses = NULL;
+    channel->next_address = NULL;
+}
+
+/* ---- the end of setting up ---- */
+
+static void channel_is_ready(struct channel *channel)
+{
+    channel->state = CHANNEL_UP;
+    channel->failures = 0;
+    channel->last_used_us = reactor_now_us(channel->env->reactor);
+    channel->env->on_up(channel->env, channel->address);
+    channel_flush(channel);
+}
+
+static void send_first(struct channel *channel, struct exchange *exchange)
+{
+    buf_init(&exchange->head, REQUEST_HEAD_MAX);
+    list_push_front(&channel->waiting, &exchange->link);
+    channel_flush(channel);
+}
+
+/* ---- login ---- */
+
+static void send_signin(struct signin_line *line, struct exchange *exchange)
+{
+    struct channel *channel = CONTAINER_OF(line, struct channel, signin_line);
+
+    channel->signin_talks = true;
+    exchange->setup = true;
+    exchange->deadline_us = INT64_MAX; /* the connection has one for all it sets up */
+    send_first(channel, exchange);
+}
+
+/* As Kafka: when 85 to 95 % of the session have passed. */
+static int64_t next_signin_us(struct channel *channel, int64_t lifetime_ms)
+{
+    int64_t percent = 85 + (int64_t)(random_next(&channel->env->random) % 11);
+
+    if (lifetime_ms <= 0 || lifetime_ms > INT64_MAX / 1000000)
+        return INT64_MAX;
+    return reactor_now_us(channel->env->reactor) + lifetime_ms * 10 * percent;
+}
+
+static void signin_ended(struct signin_line *line, link_err_t code, const char *why, int64_t lifetime_ms)
+{
+    struct channel *channel = CONTAINER_OF(line, struct channel, signin_line);
+
+    if (code != LINK_ERR_NONE) {
+        channel_down(channel, code, why);
+        return;
+    }
+    signin_forget(channel->signin);
+    channel->signin = NULL;
+    channel->signin_talks = false;
+    channel->signin_again_us = next_signin_us(channel, lifetime_ms);
+    if (channel->signin_again_us != INT64_MAX)
+        channel_look_at(channel, channel->signin_again_us);
+    if (channel->state == CHANNEL_UP)
+        channel_flush(channel);
+    else
+        channel_is_ready(channel);
+}
+
+static void sign_in(struct channel *channel)
+{
+    const struct api_range *handshakes = &channel->versions.apis[API_SASL_HANDSHAKE];
+
+    if (handshakes->high < handshakes->low) {
+        channel_down(channel, LINK_ERR_AUTHENTICATION, SIGNIN_NOT_WANTED);
+        return;
+    }
+    channel->state = channel->state == CHANNEL_UP ? CHANNEL_UP : CHANNEL_SIGNING_IN;
+    channel->signin_line = (struct signin_line){
+        .asides = channel->env->reactor->asides, .send = send_signin, .ended = signin_ended};
+    channel->signin = signin_new(settings_of(channel)->account, &channel->signin_line);
+    if (channel->signin == NULL)
+        channel_down(channel, LINK_ERR_TRANSPORT, "out of memory");
+    else
+        signin_begin(channel->signin);
+}
+
+void channel_sign_in_again(struct channel *channel)
+{
+    channel->signin_again_us = INT64_MAX;
+    sign_in(channel);
+}
+
+/* ---- versions ---- */
+
+static enum pst_status encode_api_versions(struct exchange *exchange, int16_t version, struct buf *out)
+{
+    struct api_versions_request request;
+
+    (void)exchange;
+    message_init(&api_versions_request_schema, &request);
+    request.client_software_name = STR_LITERAL("penstock");
+    request.client_software_version = STR_LITERAL(PENSTOCK_VERSION);
+    return message_encode(&api_versions_request_schema, version, &request, out);
+}
+
+struct negotiation {
+    struct exchange exchange;
+    struct channel *channel;
+};
+
+static void negotiate(struct channel *channel, int16_t version);
+
+/* After a refusal: the highest version that both know, or 0 if the answer cannot be read. */
+static int16_t lower_version(struct channel *channel, int16_t refused, struct wire_reader reader,
+                             struct arena *arena)
+{
+    struct api_versions_response response;
+    int16_t high;
+
+    if (message_decode(&api_versions_response_schema, 0, &reader, arena, &response) != PST_OK)
+        return 0;
+    versions_read(&channel->versions, &response);
+    high = channel->versions.apis[API_API_VERSIONS].high;
+    return high > 0 && high < refused ? high : 0;
+}
+
+/* An old broker answers an unknown version with error 35 and the versions it knows, encoded as version 0. */
+static void negotiated(struct exchange *exchange, const struct answer *answer)
+{
+    struct channel *channel = CONTAINER_OF(exchange, struct negotiation, exchange)->channel;
+    struct wire_reader reader = answer->reader;
+    struct api_versions_response response;
+    struct arena *arena;
+    int16_t error;
+
+    if (answer->code != LINK_ERR_NONE)
+        return; /* the connection has ended, and channel_down did the rest */
+    arena = arena_new(NEGOTIATION_ARENA);
+    error = wire_left(&reader) < 2 ? -1 : (int16_t)load_be16(reader.at);
+    if (arena != NULL && error == KAFKA_UNSUPPORTED_VERSION && answer->version > 0) {
+        negotiate(channel, lower_version(channel, answer->version, reader, arena));
+    } else if (arena == NULL || message_decode(&api_versions_response_schema, answer->version, &reader, arena,
+                                               &response) != PST_OK) {
+        channel_down(channel, LINK_ERR_BAD_RESPONSE, "its ApiVersions answer cannot be read");
+    } else if (error != 0) {
+        channel_down(channel, LINK_ERR_TRANSPORT, kafka_error_text(error));
+    } else {
+        versions_read(&channel->versions, &response);
+        if (settings_of(channel)->account == NULL)
+            channel_is_ready(channel);
+        else
+            sign_in(channel);
+    }
+    arena_free(arena);
+}
+
+static void negotiation_release(struct exchange *exchange)
+{
+    free(CONTAINER_OF(exchange, struct negotiation, exchange));
+}
+
+static void negotiate(struct channel *channel, int16_t version)
+{
+    struct negotiation *negotiation = calloc(1, sizeof *negotiation);
+    struct exchange *exchange;
+
+    if (negotiation == NULL) {
+        channel_down(channel, LINK_ERR_TRANSPORT, "out of memory");
+        return;
+    }
+    exchange = &negotiation->exchange;
+    negotiation->channel = channel;
+    *exchange = (struct exchange){.setup = true,
+                                  .api_key = API_API_VERSIONS,
+                                  .version_min = version,
+                                  .version_max = version,
+                                  .deadline_us = channel->setup_by_us,
+                                  .encode = encode_api_versions,
+                                  .done = negotiated,
+                                  .release = negotiation_release};
+    channel->versions.apis[API_API_VERSIONS] = (struct api_range){version, version};
+    send_first(channel, exchange);
+}
+
+/* ---- from a socket to its first request ---- */
+
+static void begin_talk(struct channel *channel)
+{
+    channel->heard = false;
+    channel->state = CHANNEL_NEGOTIATING;
+    if (reactor_watch(channel->env->reactor, &channel->watch, EPOLLIN) == PST_OK)
+        negotiate(channel, API_VERSIONS_NEWEST);
+    else
+        channel_down(channel, LINK_ERR_TRANSPORT, "out of memory");
+}
+
+static void on_secured(void *user, const struct transport *transport, int error, const char *why)
+{
+    struct channel *channel = user;
+
+    channel->handshake = NULL;
+    if (error == 0) {
+        channel->transport = *transport;
+        channel->watch.fd = transport->fd;
+        begin_talk(channel);
+    } else {
+        channel_down(channel, error == EPROTO ? LINK_ERR_TLS : LINK_ERR_TRANSPORT, why);
+    }
+    channel_set_timer(channel);
+}
+
+static void agree_on_keys(struct channel *channel)
+{
+    channel->state = CHANNEL_SECURING;
+    reactor_unwatch(channel->env->reactor, &channel->watch);
+    channel->watch.fd = -1;
+    if (handshake_start(channel->env->reactor->asides, &channel->transport, on_secured, channel,
+                        &channel->handshake) != PST_OK)
+        channel_down(channel, LINK_ERR_TRANSPORT, "out of memory");
+}
+
+/* ---- connecting ---- */
+
+static void choose_congestion(struct channel *channel, int fd)
+{
+    char by_default[CONGESTION_BYTES];
+
+    congestion_default(by_default);
+    channel->congestion = congestion_choose(NULL, by_default);
+    congestion_set(fd, channel->congestion.initial);
+}
+
+static void set_socket_options(const struct channel *channel, int fd)
+{
+    int send_bytes = settings_of(channel)->send_buffer_bytes;
+    int receive_bytes = settings_of(channel)->receive_buffer_bytes;
+    int one = 1;
+
+    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
+    setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &one, sizeof one);
+    if (send_bytes > 0)
+        setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &send_bytes, sizeof send_bytes);
+    if (receive_bytes > 0)
+        setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &receive_bytes, sizeof receive_bytes);
+}
+
+static void take_socket(struct channel *channel, int fd)
+{
+    struct channel_env *env = channel->env;
+
+    channel->watch.fd = fd;
+    if (env->transport != NULL)
+        channel->transport = env->transport(env, fd);
+    else if (env->settings.current_tls != NULL)
+        channel->transport =
+            transport_tls(env->settings.current_tls(env->settings.current_tls_arg), fd, channel->host);
+    else if (env->settings.tls != NULL)
+        channel->transport = transport_tls(tls_context_ref(env->settings.tls), fd, channel->host);
+    else
+        channel->transport = transport_plain(fd);
+}
+
+/* Tries the remaining addresses; reports the last failure. */
+static void connect_next(struct channel *channel, int error)
+{
+    while (channel->next_address != NULL) {
+        const struct addrinfo *address = channel->next_address;
+        int fd = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, IPPROTO_TCP);
+
+        channel->next_address = address->ai_next;
+        if (fd < 0) {
+            error = errno;
+            continue;
+        }
+        set_socket_options(channel, fd);
+        choose_congestion(channel, fd);
+        if (connect(fd, address->ai_addr, address->ai_addrlen) != 0 && errno != EINPROGRESS) {
+            error = errno;
+            close(fd);
+            continue;
+        }
+        take_socket(channel, fd);
+        channel->state = CHANNEL_CONNECTING;
+        if (reactor_watch(channel->env->reactor, &channel->watch, EPOLLOUT) == PST_OK)
+            return;
+        channel_close_socket(channel);
+        error = ENOMEM;
+    }
+    channel_down(channel, LINK_ERR_TRANSPORT, strerror(error));
+}
+
+void channel_connected(struct channel *channel)
+{
+    struct sockaddr_storage peer;
+    socklen_t size = sizeof(int), peer_size = sizeof peer;
+    int error = 0;
+
+    if (getsockopt(channel->watch.fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0)
+        error = errno;
+    if (error != 0) {
+        channel_close_socket(channel);
+        connect_next(channel, error);
+        return;
+    }
+    if (getpeername(channel->watch.fd, (struct sockaddr *)&peer, &peer_size) == 0)
+        congestion_restore(&channel->congestion, channel->watch.fd, &peer);
+    channel_drop_addresses(channel);
+    if (channel->transport.kind->handshake == NULL)
+        begin_talk(channel);
+    else
+        agree_on_keys(channel);
+}
+
+static void connect_first(struct channel *channel)
+{
+    channel->next_address = channel->addresses;
+    connect_next(channel, ENOENT);
+}
+
+static void on_resolved(struct resolution *resolution)
+{
+    struct channel *channel = resolution->user;
+    int error = resolution->gai_error;
+
+    channel->resolution = NULL;
+    channel_drop_addresses(channel);
+    channel->addresses = resolution->addresses;
+    resolution->addresses = NULL;
+    if (channel->state == CHANNEL_RESOLVING && error == 0)
+        connect_first(channel);
+    else if (channel->state == CHANNEL_RESOLVING)
+        channel_down(channel, LINK_ERR_TRANSPORT, gai_strerror(error));
+    channel_set_timer(channel);
+}
+
+void channel_open(struct channel *channel)
+{
+    int64_t now_us = reactor_now_us(channel->env->reactor);
+    int64_t setup_us = settings_of(channel)->setup_us;
+    int64_t setup_max_us = settings_of(channel)->setup_max_us;
+    int64_t answer_us = settings_of(channel)->request_us; /* the last step of setting up is a request */
+
+    if (channel->state != CHANNEL_DOWN)
+        return;
+    if (now_us < channel->not_before_us) {
+        channel_look_at(channel, channel->not_before_us);
+        return;
+    }
+    for (unsigned i = 0; i < channel->failures && setup_us < setup_max_us; i++)
+        setup_us *= 2;
+    setup_us = setup_us < setup_max_us ? setup_us : setup_max_us;
+    channel->setup_from_us = now_us;
+    channel->setup_by_us = now_us + (setup_us < answer_us ? setup_us : answer_us);
+    channel->state = CHANNEL_RESOLVING;
+    channel_look_at(channel, channel->setup_by_us);
+    if (channel->addresses != NULL || resolver_numeric(channel->host, channel->port, &channel->addresses))
+        connect_first(channel);
+    else if (channel->resolution == NULL &&
+             resolver_ask(channel->env->reactor->asides, channel->host, channel->port, on_resolved, channel,
+                          &channel->resolution) != PST_OK)
+        channel_down(channel, LINK_ERR_TRANSPORT, "out of memory");
+}

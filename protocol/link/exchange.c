@@ -1,0 +1,201 @@
+#include "protocol/link/exchange.h"
+
+#include "protocol/frame.h"
+
+void exchange_release(struct exchange *exchange)
+{
+    list_remove(&exchange->link);
+    buf_free(&exchange->head);
+    exchange->release(exchange);
+}
+
+void exchange_settle(struct exchange *exchange, const struct answer *answer)
+{
+    if (exchange->settled)
+        return;
+    exchange->settled = true;
+    exchange->done(exchange, answer);
+}
+
+void exchanges_move(struct list *from, struct list *to)
+{
+    while (!list_is_empty(from)) {
+        struct list *link = from->next;
+
+        list_remove(link);
+        list_push_back(to, link);
+    }
+}
+
+void exchange_fail(struct exchange *exchange, link_err_t code, const char *text)
+{
+    struct answer answer = {.code = code, .text = text, .version = exchange->version};
+
+    list_remove(&exchange->link); /* done() may end everything that is in the list */
+    exchange_settle(exchange, &answer);
+    exchange_release(exchange);
+}
+
+void exchanges_fail(struct list *from, link_err_t code, const char *text)
+{
+    struct answer answer = {.code = code, .text = text};
+    struct list taken, told;
+
+    /* done() may submit another exchange, which must not fail with these */
+    list_init(&taken);
+    list_init(&told);
+    exchanges_move(from, &taken);
+    while (!list_is_empty(&taken)) {
+        struct exchange *exchange = CONTAINER_OF(taken.next, struct exchange, link);
+
+        list_remove(&exchange->link);
+        list_push_back(&told, &exchange->link);
+        answer.version = exchange->version;
+        exchange_settle(exchange, &answer);
+    }
+    /* after all done(): release() may send new requests, which must not overtake a retry of these */
+    while (!list_is_empty(&told))
+        exchange_release(CONTAINER_OF(told.next, struct exchange, link));
+}
+
+/* ---- deadlines ---- */
+
+void exchanges_find_earliest(const struct list *list, int64_t *due_us)
+{
+    LIST_FOR_EACH (link, list) {
+        const struct exchange *exchange = CONTAINER_OF(link, struct exchange, link);
+        int64_t mine_us = exchange->settled ? exchange->answer_by_us : exchange->deadline_us;
+
+        if (mine_us < *due_us)
+            *due_us = mine_us;
+    }
+}
+
+static struct exchange *find_late(const struct list *list, int64_t now_us)
+{
+    LIST_FOR_EACH (link, list) {
+        struct exchange *exchange = CONTAINER_OF(link, struct exchange, link);
+
+        if (!exchange->settled && now_us >= exchange->deadline_us && exchange->slice_count == 0)
+            return exchange;
+    }
+    return NULL;
+}
+
+bool exchanges_expire(struct list *list, int64_t now_us, bool sent)
+{
+    static const struct answer answer = {.code = LINK_ERR_TIMED_OUT, .text = "no answer in time"};
+    struct exchange *late;
+
+    LIST_FOR_EACH (link, list)
+        if (sent && now_us >= CONTAINER_OF(link, struct exchange, link)->answer_by_us)
+            return true;
+    while ((late = find_late(list, now_us)) != NULL) { /* done() may have changed the list */
+        if (sent)
+            exchange_settle(late, &answer);
+        else
+            exchange_fail(late, answer.code, answer.text);
+    }
+    return false;
+}
+
+/* ---- sending ---- */
+
+enum pst_status exchange_encode(struct exchange *exchange, const char *client_id)
+{
+    struct request_header header = {exchange->api_key, exchange->version, exchange->correlation_id,
+                                    str_of(client_id)};
+    struct buf *head = &exchange->head;
+    enum pst_status status;
+
+    buf_reset(head);
+    buf_put_be32(head, 0);
+    request_header_encode(&header, head);
+    status = exchange->encode(exchange, exchange->version, head);
+    if (status == PST_OK)
+        status = head->status;
+    if (status != PST_OK)
+        return status;
+    exchange->total_bytes = head->length;
+    for (size_t i = 0; i < exchange->slice_count; i++)
+        exchange->total_bytes += exchange->slices[i].length;
+    if (exchange->total_bytes - FRAME_PREFIX_BYTES > INT32_MAX)
+        return PST_FULL;
+    store_be32(head->at, (uint32_t)(exchange->total_bytes - FRAME_PREFIX_BYTES));
+    return PST_OK;
+}
+
+static int add_piece(struct iovec *iov, int count, const uint8_t *at, size_t length, size_t *skip)
+{
+    if (*skip >= length) {
+        *skip -= length;
+        return count;
+    }
+    if (count < EXCHANGE_IOVECS)
+        iov[count] = (struct iovec){(void *)(uintptr_t)(at + *skip), length - *skip};
+    *skip = 0;
+    return count < EXCHANGE_IOVECS ? count + 1 : count;
+}
+
+/* The unsent rest of one exchange: head up to a slice, the slice, head up to the next. */
+static int add_exchange(struct iovec *iov, int count, const struct exchange *exchange)
+{
+    size_t skip = exchange->sent_bytes, from = 0;
+
+    for (size_t i = 0; i < exchange->slice_count && count < EXCHANGE_IOVECS; i++) {
+        const struct slice *slice = &exchange->slices[i];
+
+        count = add_piece(iov, count, exchange->head.at + from, slice->position - from, &skip);
+        count = add_piece(iov, count, slice->at, slice->length, &skip);
+        from = slice->position;
+    }
+    if (count < EXCHANGE_IOVECS)
+        count = add_piece(iov, count, exchange->head.at + from, exchange->head.length - from, &skip);
+    return count;
+}
+
+int exchanges_gather(const struct list *sending, struct iovec iov[EXCHANGE_IOVECS])
+{
+    int count = 0;
+
+    LIST_FOR_EACH (link, sending) {
+        if (count == EXCHANGE_IOVECS)
+            break;
+        count = add_exchange(iov, count, CONTAINER_OF(link, struct exchange, link));
+    }
+    return count;
+}
+
+/* Ends requests without an answer.  Call it last: done() and release() may submit, and so send, again. */
+static void end_written(struct list *written)
+{
+    while (!list_is_empty(written)) {
+        struct exchange *exchange = CONTAINER_OF(written->next, struct exchange, link);
+        struct answer nothing = {.version = exchange->version, .text = ""};
+
+        list_remove(&exchange->link);
+        exchange_settle(exchange, &nothing);
+        exchange_release(exchange);
+    }
+}
+
+void exchanges_account(struct list *sending, struct list *awaiting, size_t sent)
+{
+    struct list written; /* wholly, and no answer will come */
+
+    list_init(&written);
+    while (sent > 0 && !list_is_empty(sending)) {
+        struct exchange *exchange = CONTAINER_OF(sending->next, struct exchange, link);
+        size_t left = exchange->total_bytes - exchange->sent_bytes;
+
+        if (sent < left) {
+            exchange->sent_bytes += sent;
+            break;
+        }
+        sent -= left;
+        exchange->sent_bytes = exchange->total_bytes;
+        list_remove(&exchange->link);
+        list_push_back(exchange->one_way ? &written : awaiting, &exchange->link);
+    }
+    end_written(&written);
+}

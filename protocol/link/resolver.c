@@ -1,0 +1,83 @@
+#include "protocol/link/resolver.h"
+
+#include "common/list.h"
+
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+static int look_up(const char *host, const char *port, int flags, struct addrinfo **ret)
+{
+    struct addrinfo hints = {
+        .ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV | flags};
+
+    return getaddrinfo(host, port, &hints, ret);
+}
+
+bool resolver_numeric(const char *host, uint16_t port, struct addrinfo **ret)
+{
+    char text[6];
+
+    snprintf(text, sizeof text, "%u", (unsigned)port);
+    return look_up(host, text, AI_NUMERICHOST, ret) == 0;
+}
+
+static void run_resolution(struct aside *aside)
+{
+    struct resolution *resolution = CONTAINER_OF(aside, struct resolution, aside);
+
+    resolution->gai_error =
+        look_up(resolution->host, resolution->port, AI_ADDRCONFIG, &resolution->addresses);
+    if (resolution->gai_error != 0) /* a machine with nothing but loopback */
+        resolution->gai_error = look_up(resolution->host, resolution->port, 0, &resolution->addresses);
+}
+
+static void resolution_done(struct aside *aside)
+{
+    struct resolution *resolution = CONTAINER_OF(aside, struct resolution, aside);
+
+    resolution->done(resolution);
+}
+
+static void resolution_free(struct aside *aside)
+{
+    struct resolution *resolution = CONTAINER_OF(aside, struct resolution, aside);
+
+    if (resolution->addresses != NULL)
+        freeaddrinfo(resolution->addresses);
+    free(resolution->host);
+    free(resolution);
+}
+
+enum pst_status resolver_ask(struct asides *asides, const char *host, uint16_t port,
+                             void (*done)(struct resolution *), void *user, struct resolution **ret)
+{
+    struct resolution *resolution = calloc(1, sizeof *resolution);
+    enum pst_status status;
+
+    if (resolution == NULL)
+        return PST_NOMEM;
+    resolution->aside = (struct aside){.thread_name = "pst-name",
+                                       .work = run_resolution,
+                                       .done = resolution_done,
+                                       .release = resolution_free};
+    resolution->host = strdup(host);
+    if (resolution->host == NULL) {
+        resolution_free(&resolution->aside);
+        return PST_NOMEM;
+    }
+    snprintf(resolution->port, sizeof resolution->port, "%u", (unsigned)port);
+    resolution->done = done;
+    resolution->user = user;
+    status = aside_start(asides, &resolution->aside);
+    if (status == PST_OK)
+        *ret = resolution;
+    return status;
+}
+
+void resolution_forget(struct resolution *resolution)
+{
+    if (resolution != NULL)
+        aside_forget(&resolution->aside);
+}

@@ -1,0 +1,118 @@
+"""Every example of every help text, and of the manual pages that quote them, does what it says when it is typed."""
+import os, re, signal, subprocess
+
+from penstock import ROOT, BUILD, TMP, Broker, run, wait_for
+
+SECONDS = 120
+PLACE = os.path.join(TMP, "place")  # where the user stands
+broker = Broker("examples", ["group.initial.rebalance.delay.ms=0", "super.users=User:ANONYMOUS",
+                             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]).start()
+ADDRESS = "127.0.0.1:%d" % broker.port
+ENVIRONMENT = dict(os.environ, PENSTOCK_BROKER=ADDRESS, PATH=PLACE + ":" + os.environ["PATH"])
+
+
+def shell(line):
+    return subprocess.Popen(["bash", "-ec", "set -o pipefail; " + line], cwd=PLACE, env=ENVIRONMENT, start_new_session=True,
+                            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+
+
+def output(line):
+    process = shell(line)
+    out, errors = process.communicate(timeout=SECONDS)
+    assert process.returncode == 0, "%s\nended with %d: %s%s" % (line, process.returncode, out[-1000:], errors[-1000:])
+    return out.decode(errors="replace")
+
+
+def here(line):
+    """The example with our broker, our directory, and as little data as a test has time for."""
+    line = line.replace("127.0.0.1:9092", ADDRESS).replace("/var/lib/penstock", broker.dir)
+    return re.sub(r" -n \d+", " -n 50", line)
+
+
+def examples(text):
+    found = [here(line.strip()) for line in text.split("Examples:\n")[1].splitlines() if line.startswith("  ")]
+    assert found, text
+    return found
+
+
+def try_reader(line):
+    """A reader without an end prints what comes, and ends when it is told to."""
+    process = shell("exec " + line)
+    try:
+        os.set_blocking(process.stdout.fileno(), False)
+
+        def prints():
+            output("echo more | penstock produce -t orders")
+            return process.stdout.read()
+        assert wait_for(prints, line, SECONDS)
+        process.send_signal(signal.SIGINT)
+        os.set_blocking(process.stdout.fileno(), True)
+        process.stdout.read()
+        assert process.wait(SECONDS) == 0, line
+    finally:
+        process.kill()
+        process.wait()
+        process.stdout.close()
+        process.stderr.close()
+
+
+def prepare():
+    """What a user has who reads the help."""
+    os.mkdir(PLACE)
+    for program in "penstock", "penstockd":
+        os.symlink(os.path.abspath(os.path.join(BUILD, program)), os.path.join(PLACE, program))
+    os.symlink("/bin/true", os.path.join(PLACE, "systemctl"))
+    for name, text in ("users.txt", "ann:1\nbob:2\n"), ("stock.txt", "nails\nscrews\n"), ("picture.jpg", "\0\1\n\2"):
+        with open(os.path.join(PLACE, name), "w") as f:
+            f.write(text)
+
+
+def first_steps():
+    assert "hello" in [output(line).strip() for line in examples(output("penstock --help"))]
+
+
+def topics():
+    output("penstock topics delete orders")
+    for line in examples(output("penstock topics --help")):
+        output(line)
+    output("penstock topics create payments bench; seq 1200 | penstock produce -t orders -p 0")
+
+
+def everything_with_a_broker():
+    commands = re.findall(r"^  ([a-z]+) ", output("penstock --help").split("Commands:")[1].split("\n\n")[0], re.M)
+    assert len(commands) > 10
+    for command in commands:
+        if command in ("topics", "recover"):
+            continue
+        for line in examples(output("penstock %s --help" % command)):
+            if "cluster promote" in line:
+                continue  # the broker must not run
+            if re.search(r"penstock consume (?!.* -e\b)", line):
+                try_reader(line)
+            else:
+                output(line)
+
+
+def recovery_without_a_broker():
+    broker.stop()
+    for line in examples(output("penstock recover --help")):
+        output(line)
+    for line in examples(output("penstock cluster --help")):
+        if "promote" in line:
+            output(line)
+
+
+def the_daemons_examples():
+    """They would run for ever, so their settings are checked only."""
+    with open(os.path.join(ROOT, "conf/man/penstockd.8")) as f:
+        manual = re.findall(r"^\.Dl (penstockd .*)", f.read(), re.M)
+    assert manual
+    for line in manual + examples(output("penstockd --help")):
+        line = here(line).replace("/etc/penstock/penstock.properties", os.path.join(ROOT, "conf/penstock.properties"))
+        output(line + " --check-config" + ("" if "log.dirs" in line else " --set log.dirs=" + broker.dir))
+
+
+try:
+    run(prepare, first_steps, topics, everything_with_a_broker, recovery_without_a_broker, the_daemons_examples)
+finally:
+    broker.kill()

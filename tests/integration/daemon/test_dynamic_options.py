@@ -1,0 +1,187 @@
+"""Broker settings that are altered while it runs take effect, and survive a restart."""
+import glob, re, select
+from messages import ask
+from penstock import *
+
+broker = Broker().start()
+client = broker.client()
+
+
+def answer(name, value, resource="", kind=4):
+    change = {"name": name, "value": value, "configOperation": 0 if value is not None else 1}
+    return ask(client, "IncrementalAlterConfigs", 1, {"resources": [
+        {"resourceType": kind, "resourceName": resource, "configs": [change]}]})["responses"][0]
+
+
+def alter(*change):
+    result = answer(*change)
+    assert result["errorCode"] == 0, result
+
+
+def refused(name, value, text):
+    result = answer(name, value, "1")
+    assert result["errorCode"] == 42 and text in result["errorMessage"], result
+
+
+def threads(prefix):
+    folder = "/proc/%d/task" % broker.process.pid
+    return sum(open(os.path.join(folder, task, "comm")).read().startswith(prefix) for task in os.listdir(folder))
+
+
+def message_max_bytes_moves_the_limit_of_topics():
+    assert client.create_topic("plain")[0] == 0
+    assert client.create_topic("own", configs=[("max.message.bytes", "500")])[0] == 0
+    large = batch([b"x" * 1000])
+    assert client.produce("plain", large)[0] == 0
+    alter("message.max.bytes", "900")
+    assert client.produce("plain", large)[0] == 10
+    alter("message.max.bytes", "2000", "1")  # more specific
+    assert client.produce("plain", large)[0] == 0
+    assert client.produce("own", large)[0] == 10
+
+
+def threads_come_and_connections_go_on():
+    before = threads("loop-"), threads("worker-")
+    alter("num.network.threads", "7")
+    alter("num.io.threads", "9")
+    alter("log.cleaner.threads", "3")
+    assert (threads("loop-"), threads("worker-"), threads("cleaner-")) == (7, 9, 3), before
+    clients = [broker.client() for _ in range(20)]
+    assert all(c.produce("plain", batch([b"x"]))[0] == 0 for c in clients)
+    alter("num.network.threads", "1")
+    alter("num.io.threads", "1")
+    clients += [broker.client() for _ in range(20)]
+    assert all(c.produce("plain", batch([b"x"]))[0] == 0 for c in clients)
+    for c in clients:
+        c.close()
+    alter("num.network.threads", None)
+    alter("num.io.threads", None)
+    alter("log.cleaner.threads", None)
+
+
+def connections_are_limited_from_now_on():
+    alter("max.connections", "1")
+    late = broker.client()
+    late.send(18, 0, b"")
+    assert not select.select([late.socket], [], [], 0.3)[0]  # it waits in the kernel's queue
+    alter("max.connections", None)
+    assert late.receive()
+
+
+def a_restart_and_a_reload_keep_what_was_altered():
+    global client
+    broker.stop()
+    broker.settings = ["message.max.bytes=300"]
+    broker.start()
+    client = broker.client()
+    large = batch([b"x" * 1000])
+    assert client.produce("plain", large)[0] == 0  # 2000 for this broker
+    broker.process.send_signal(signal.SIGHUP)
+    wait_for(lambda: " daemon.reloaded " in broker.text(), "the reload")
+    assert client.produce("plain", large)[0] == 0
+    alter("message.max.bytes", None, "1")
+    assert client.produce("plain", large)[0] == 10  # 900 for all
+    alter("message.max.bytes", None)
+    assert client.produce("plain", batch([b"x" * 300]))[0] == 10  # 300 of the command line
+
+
+def what_would_stop_a_start_is_refused():
+    refused("log.retention.ms", "0", "log.retention.ms must be unlimited (-1) or, greater than or equal to 1")
+    refused("log.cleanup.policy", "compact, delet", "String must be one of: compact, delete")
+    refused("compression.type", "zsdt", "String must be one of")
+    refused("super.users", "User:me", "Cannot update these configs dynamically")
+    alter("log.cleaner.max.compaction.lag.ms", "5000")
+    refused("log.cleaner.min.compaction.lag.ms", "5001",
+            "log.cleaner.min.compaction.lag.ms (5001) must not be above log.cleaner.max.compaction.lag.ms (5000)")
+    alter("log.cleaner.max.compaction.lag.ms", None)
+
+
+def what_a_listener_has_of_its_own_may_change():
+    refused("ssl.keystore.location", "/new", "These security configs can be dynamically updated only per-listener using the "
+            "listener prefix: [ssl.keystore.location]")
+    refused("listener.name.plaintext.ssl.client.auth", "none", "Cannot update these configs dynamically: [listener.name.")
+    refused("listener.name.plaintext.ssl.keystore.type", "JCEKS", "String must be one of: JKS, PKCS12, PEM")
+    refused("listener.name.plaintext.max.connections", "0", "Invalid listener.name.plaintext.max.connections 0")
+    result = answer("listener.name.plaintext.ssl.keystore.location", "/new", "")
+    assert (result["errorCode"], result["errorMessage"]) == (42, (
+        "Cannot update these configs at default cluster level, broker id must be specified: "
+        "[listener.name.plaintext.ssl.keystore.location]")), result
+    alter("listener.name.plaintext.max.connections", "100")
+    alter("listener.name.plaintext.max.connections", "99", "1")
+    alter("listener.name.plaintext.ssl.keystore.password", "hush", "1")
+    configs = {entry["name"]: entry for entry in ask(client, "DescribeConfigs", 4, {"resources": [
+        {"resourceType": 4, "resourceName": "1", "configurationKeys": None}], "includeSynonyms": True})["results"][0]["configs"]}
+    entry = configs["listener.name.plaintext.max.connections"]
+    assert (entry["value"], entry["configSource"], entry["readOnly"]) == ("99", 2, True), entry
+    assert [(s["name"], s["value"], s["source"]) for s in entry["synonyms"]] == [
+        ("listener.name.plaintext.max.connections", "99", 2), ("listener.name.plaintext.max.connections", "100", 3),
+        ("max.connections", "2147483647", 5)], entry
+    entry = configs["listener.name.plaintext.ssl.keystore.password"]
+    assert (entry["value"], entry["isSensitive"], entry["synonyms"][0]["value"]) == (None, True, None), entry
+    for name, resource in (("max.connections", ""), ("max.connections", "1"), ("ssl.keystore.password", "1")):
+        alter("listener.name.plaintext." + name, None, resource)
+
+
+def the_compaction_lags_of_a_topic_go_together():
+    text = "conflict topic config setting min.compaction.lag.ms (10) > max.compaction.lag.ms (5)"
+    assert client.create_topic("lags", configs=[("min.compaction.lag.ms", "10"), ("max.compaction.lag.ms", "5")]) == (40, text)
+    assert client.create_topic("lags", configs=[("max.compaction.lag.ms", "5")])[0] == 0
+    result = answer("min.compaction.lag.ms", "10", "lags", 2)
+    assert (result["errorCode"], result["errorMessage"]) == (40, text), result
+    alter("min.compaction.lag.ms", "5", "lags", 2)
+
+
+def a_file_that_contradicts_itself_is_not_taken_over():
+    path = os.path.join(TMP, "reload.properties")
+    command = broker.command
+    with open(path, "w") as f:
+        f.write("message.max.bytes=700\n")
+    broker.stop()
+    broker.settings = []
+    broker.command = lambda port=0: command(port) + ["-c", path]
+    broker.start()
+    with open(path, "w") as f:
+        f.write("message.max.bytes=800\ngroup.consumer.session.timeout.ms=3000\n")
+    broker.process.send_signal(signal.SIGHUP)
+    wait_for(lambda: "daemon.reload.refused" in broker.text(), "the refusal")
+    assert "group.consumer.session.timeout.ms (3000)" in broker.text()
+    assert broker.client().produce("plain", batch([b"x" * 700]))[0] == 10
+    broker.command = command
+
+
+def every_event_has_its_logger():
+    listed = {entry["name"] for entry in ask(client, "DescribeConfigs", 4, {"resources": [
+        {"resourceType": 8, "resourceName": "1", "configurationKeys": None}]})["results"][0]["configs"]}
+    used = set()
+    for path in glob.glob(os.path.join(ROOT, "broker/**/*.c"), recursive=True):
+        with open(path) as f:
+            used |= set(re.findall(r'LOG_(?:ERROR|WARN|INFO|DEBUG)\(\s*"([a-z]+)\.', f.read()))
+    assert listed == used | {"root"}, listed ^ (used | {"root"})
+
+
+def a_logger_is_turned_down_and_up():
+    garbage = lambda: broker.text().count(" api.request.garbage ")
+
+    def send_garbage():
+        other = broker.client()
+        other.send_raw(struct.pack(">i", 10) + b"\x7f" * 10)
+        try:
+            other.receive_exactly(1)
+        except Closed:
+            pass
+
+    send_garbage()
+    assert garbage() == 1
+    alter("api", "ERROR", "1", 8)
+    send_garbage()
+    assert garbage() == 1
+    alter("api", None, "1", 8)
+    send_garbage()
+    assert garbage() == 2
+
+
+run(message_max_bytes_moves_the_limit_of_topics, threads_come_and_connections_go_on,
+    connections_are_limited_from_now_on, what_would_stop_a_start_is_refused, what_a_listener_has_of_its_own_may_change,
+    the_compaction_lags_of_a_topic_go_together, a_restart_and_a_reload_keep_what_was_altered, every_event_has_its_logger,
+    a_logger_is_turned_down_and_up, a_file_that_contradicts_itself_is_not_taken_over)
+broker.stop()

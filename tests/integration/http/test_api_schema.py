@@ -1,0 +1,135 @@
+"""openapi.json against the daemon: each path and method is there, and every answer is as described, whatever one asks."""
+import random
+from penstock import ROOT
+from http_api import *
+
+TYPES = {"object": dict, "array": list, "string": str, "boolean": bool, "null": type(None), "integer": int, "number": (int, float)}
+
+
+class Description:
+    def __init__(self, document):
+        self.document = document
+
+    def resolve(self, part):
+        while "$ref" in part:
+            found = self.document
+            for name in part["$ref"].removeprefix("#/").split("/"):
+                found = found[name]
+            part = found
+        return part
+
+    def check(self, value, schema, where="answer"):
+        """Stricter than JSON Schema: a member that is not described is a mistake."""
+        schema = self.resolve(schema)
+        if "enum" in schema:
+            assert value in schema["enum"], (where, value)
+        types = schema.get("type", [])
+        types = [types] if isinstance(types, str) else types
+        assert not types or any(isinstance(value, TYPES[t]) and (t == "boolean" or not isinstance(value, bool))
+                                for t in types), (where, value, types)
+        if isinstance(value, list):
+            for at, item in enumerate(value):
+                self.check(item, schema.get("items", {}), "%s[%d]" % (where, at))
+        if isinstance(value, dict) and ("properties" in schema or "additionalProperties" in schema):
+            missing = set(schema.get("required", [])) - set(value)
+            assert not missing, (where, missing)
+            for name, item in value.items():
+                described = schema.get("properties", {}).get(name, schema.get("additionalProperties"))
+                assert described is not None, "%s.%s is not described" % (where, name)
+                self.check(item, described, where + "." + name)
+
+    def operations(self):
+        for path, item in self.document["paths"].items():
+            for method in ("get", "post", "patch", "delete"):
+                if method in item:
+                    parameters = [self.resolve(p) for p in item.get("parameters", []) + item[method].get("parameters", [])]
+                    yield method.upper(), path, item[method], parameters
+
+    def check_answer(self, operation, answer, what):
+        status, found = answer
+        response = operation["responses"].get(str(status))
+        assert response is not None or 400 <= status < 500, (what, answer)
+        content = self.resolve(response or operation["responses"]["default"]).get("content")
+        if content is None:
+            assert found is None, (what, answer)
+        elif "application/octet-stream" in content:
+            assert isinstance(found, bytes), (what, answer)
+        else:
+            for line in found if "application/x-ndjson" in content else [found]:
+                self.check(line, next(iter(content.values()))["schema"], what)
+
+
+NOWHERE = {"title": "Not Found", "status": 404, "detail": "there is nothing at this path"}
+TEXTS = ["t", "none", "", "a/b", "../..", "%", "\0", "é日本", "\"<script>", "__consumer_offsets", "x" * 300, "null", "-1", "-bytes"]
+
+
+def any_value(random, schema, description, depth=0):
+    """Often what the schema wants, sometimes anything else."""
+    schema = description.resolve(schema)
+    if random.random() < 0.1 or depth > 4:
+        return random.choice([None, True, -1, 2**70, 1.5, [], {}, [[{}]], *TEXTS])
+    if "enum" in schema:
+        return random.choice(schema["enum"])
+    kind = schema.get("type", "string")
+    kind = random.choice(kind) if isinstance(kind, list) else kind
+    if kind == "object":
+        made = {name: any_value(random, one, description, depth + 1) for name, one in schema.get("properties", {}).items()
+                if random.random() < 0.7}
+        if schema.get("additionalProperties"):
+            name = random.choice(["retention.ms", "segment.bytes", *TEXTS])
+            made[name] = any_value(random, schema["additionalProperties"], description, depth + 1)
+        return made
+    if kind == "array":
+        return [any_value(random, schema.get("items", {}), description, depth + 1) for _ in range(random.randrange(3))]
+    return {"integer": lambda: random.choice([0, 1, 2, 3, 7, -1, 2**31, 2**63]), "number": lambda: 0.5, "null": lambda: None,
+            "boolean": lambda: random.random() < 0.5}.get(kind, lambda: random.choice(TEXTS))()
+
+
+def the_description_holds_whatever_one_asks():
+    broker = HttpBroker("schema").start()
+    client = broker.client()
+    description = Description(broker.get("/openapi.json"))
+    with open(os.path.join(ROOT, "broker/admin/rest/openapi.json")) as file:
+        assert description.document == json.load(file)
+    seed = int(os.environ.get("SEED", "1"))
+    rounds = int(os.environ.get("ROUNDS", "60"))
+    chance = random.Random(seed)
+    for turn in range(rounds):
+        client.create_topic("t", 2)
+        client.produce("t", batch([b"v"]))
+        for method, path, operation, parameters in description.operations():
+            if method == "GET" or turn % 4 == 0:
+                query, where = [], path
+                for parameter in parameters:
+                    if parameter["name"] == "follow":  # such an answer has no end
+                        continue
+                    value = any_value(chance, parameter["schema"], description)
+                    if parameter["in"] == "path":
+                        there = "0" if parameter["schema"]["type"] == "integer" else "t"
+                        text = there if not turn or chance.random() < 0.5 else str(value)
+                        where = where.replace("{%s}" % parameter["name"], quote(text, safe="") or there)
+                    elif turn and chance.random() < 0.5:
+                        query.append("%s=%s" % (parameter["name"], quote(str(value), safe="")))
+                body = None
+                if "requestBody" in operation:
+                    body = any_value(chance, operation["requestBody"]["content"]["application/json"]["schema"], description)
+                    if path.startswith("/settings"):
+                        body = dict(body, execute=False) if isinstance(body, dict) else body
+                what = "%s %s?%s %r (SEED=%d, turn %d)" % (method, where, "&".join(query), body, seed, turn)
+                answer = broker.ask(method, where + "?" + "&".join(query), body)
+                assert answer[0] != 405 and answer[1] != NOWHERE, (what, answer)
+                description.check_answer(operation, answer, what)
+    broker.stop()
+
+
+def what_tests_of_the_console_show_is_as_described():
+    with open(os.path.join(ROOT, "broker/admin/rest/openapi.json")) as file:
+        description = Description(json.load(file))
+    with open(os.path.join(ROOT, "tests/browser/cluster.json")) as file:
+        shown = json.load(file)
+    for path, answer in shown.items():
+        item = description.document["paths"]["/" + path.replace("/orders/", "/{topic}/")]
+        description.check_answer(item["get"], (200, answer), path)
+
+
+run(the_description_holds_whatever_one_asks, what_tests_of_the_console_show_is_as_described)

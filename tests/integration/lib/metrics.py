@@ -1,0 +1,27 @@
+"""Reads a daemon's metrics and checks their format."""
+import http.client, re
+
+
+def read_metrics(broker, path="/metrics"):
+    connection = http.client.HTTPConnection("127.0.0.1", broker.http_port, timeout=60)
+    connection.request("GET", path)
+    answer = connection.getresponse()
+    assert answer.status == 200
+    return answer.read().decode()
+
+
+def scrape(broker, path="/metrics"):
+    """Every sample by its name and labels; families come once, and their samples belong to them."""
+    kinds, samples, family = {}, {}, None
+    for line in read_metrics(broker, path).splitlines():
+        if line.startswith("# TYPE "):
+            _, _, family, kind = line.split(" ")
+            assert family not in kinds, line
+            kinds[family] = kind
+        elif not line.startswith("# HELP "):
+            name, value = re.fullmatch(r"([a-z_]+(?:\{.*\})?) (-?[0-9.]+)", line).groups()
+            bare = name.split("{")[0]
+            assert bare == family or kinds[family] == "histogram" and re.sub("_(bucket|sum|count)$", "", bare) == family, line
+            assert name not in samples, line
+            samples[name] = float(value)
+    return samples

@@ -1,0 +1,109 @@
+"""libpenstock as a user meets it: the README's example in C against a daemon, the header in C++, what the shared library
+exports and needs."""
+import gzip, os, re, shutil, subprocess, sys, time
+
+from penstock import ROOT, BUILD, TMP, Broker
+
+SANITIZED = os.path.basename(os.path.normpath(BUILD)) in ("asan", "tsan", "fuzz")
+
+
+def compile(compiler, source, output, *flags):
+    library = os.path.join(BUILD, "libpenstock.so")
+    command = compiler.split() + ["-Wall", "-Wextra", "-Wpedantic", "-Werror", "-I", os.path.join(ROOT, "client/include"),
+                                  *flags, source, "-o", output, library, "-Wl,-rpath," + os.path.abspath(BUILD)]
+    subprocess.run(command, check=True)
+    return output
+
+
+def the_shared_library_exports_the_header_and_nothing_else():
+    symbols = subprocess.run(["nm", "-D", "--defined-only", os.path.join(BUILD, "libpenstock.so")], check=True,
+                             capture_output=True, text=True).stdout
+    exported = {line.split()[-1] for line in symbols.splitlines()}
+    with open(os.path.join(ROOT, "client/include/penstock/penstock.h")) as f:
+        text = re.sub(r"/\*.*?\*/", "", f.read(), flags=re.S)
+    promised = set(re.findall(r"PST_PUBLIC[^;(]*?\b(pst_\w+)\(", text))
+    assert len(promised) > 40, promised
+    assert exported == promised, "only exported: %s, only promised: %s" % (exported - promised, promised - exported)
+
+
+def the_static_library_clashes_with_nobodys_names():
+    symbols = subprocess.run(["nm", "-g", "--defined-only", os.path.join(BUILD, "libpenstock.a")], check=True,
+                             capture_output=True, text=True).stdout
+    exported = {line.split()[-1] for line in symbols.splitlines() if len(line.split()) == 3}
+    foreign = {name for name in exported if not name.startswith("pst_")}
+    assert len(exported) > 40 and not foreign, foreign
+
+
+def the_shared_library_has_its_soname_and_needs_only_what_it_uses():
+    text = subprocess.run(["readelf", "-d", os.path.join(BUILD, "libpenstock.so")], check=True, capture_output=True,
+                          text=True).stdout
+    assert re.search(r"SONAME.*\[libpenstock\.so\.\d+\]", text), text
+    needed = set(re.findall(r"NEEDED.*\[(\w+)", text))
+    assert needed <= {"libc", "ld", "libssl", "libcrypto", "libz", "liblz4", "libzstd", "libsnappy", "libpcre2", "libm"}, needed
+
+
+def programs_linked_with_the_first_release_go_on_working():
+    if shutil.which("abidiff") is None:
+        print("no abidiff (Debian's abigail-tools): the ABI is not compared")
+        return
+    promised = os.path.join(TMP, "libpenstock.so.0.abi")
+    with gzip.open(os.path.join(ROOT, "tests/vectors/libpenstock.so.0.abi.gz")) as packed, open(promised, "wb") as f:
+        shutil.copyfileobj(packed, f)
+    now = os.path.join(TMP, "now.abi")  # made as the promised one was
+    subprocess.run(["abidw", "--headers-dir", os.path.join(ROOT, "client/include"), "--drop-private-types", "--no-show-locs",
+                    "--out-file", now, os.path.join(BUILD, "libpenstock.so.0")], check=True)
+    harmless = os.path.join(TMP, "harmless")  # members that have taken the place of padding: old programs do not look there
+    with open(harmless, "w") as f:
+        f.write("[suppress_type]\ntype_kind = struct\nname = pst_replica_size\nhas_data_member_inserted_at = end\n")
+    done = subprocess.run(["abidiff", "--no-added-syms", "--suppressions", harmless, promised, now], capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def the_examples_run():
+    broker = Broker("library").start()
+    try:
+        example = compile(os.environ.get("CC", "cc"), os.path.join(ROOT, "tests/clients/example.c"),
+                          os.path.join(TMP, "example"), "-std=c11")
+        for offset in range(3):
+            out = subprocess.run([example, "127.0.0.1:%d" % broker.port], check=True, capture_output=True, text=True,
+                                 timeout=60).stdout
+            assert out == "offset %d: hello\n" % offset, out
+        broker.stop()
+    finally:
+        broker.kill()
+
+
+def a_zeroed_timestamp_means_now_and_the_thread_blocks_signals():
+    broker = Broker("zeroed").start()
+    try:
+        program = compile(os.environ.get("CC", "cc"), os.path.join(ROOT, "tests/clients/zeroed_record.c"),
+                          os.path.join(TMP, "zeroed_record"), "-pthread")
+        out = subprocess.run([program, "127.0.0.1:%d" % broker.port], check=True, capture_output=True, text=True,
+                             timeout=120).stdout
+        now_ms, blocked, epoch_ms, _ = map(int, out.split())
+        assert abs(now_ms / 1000 - time.time()) < 3600 and epoch_ms == 0 and blocked == 1, out
+        broker.stop()
+    finally:
+        broker.kill()
+
+
+def the_header_serves_cplusplus():
+    compiler = os.environ.get("CXX", "c++")
+    if shutil.which(compiler.split()[0]) is None:
+        print("no C++ compiler: the header is not tried in C++")
+        return
+    program = compile(compiler, os.path.join(ROOT, "tests/clients/example.cc"), os.path.join(TMP, "example_cc"),
+                      "-std=c++11")
+    out = subprocess.run([program], check=True, capture_output=True, text=True, timeout=60).stdout
+    assert out.startswith("TIMED_OUT: "), out
+
+
+if SANITIZED:
+    print("the shared library is not used by plain programs in this configuration")
+    sys.exit(77)
+for test in [the_shared_library_exports_the_header_and_nothing_else, the_static_library_clashes_with_nobodys_names,
+             the_shared_library_has_its_soname_and_needs_only_what_it_uses,
+             programs_linked_with_the_first_release_go_on_working, the_examples_run,
+             a_zeroed_timestamp_means_now_and_the_thread_blocks_signals, the_header_serves_cplusplus]:
+    test()
+    print("ok", test.__name__)

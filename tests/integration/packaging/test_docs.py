@@ -1,0 +1,119 @@
+"""The manual's code blocks work, the commands, options and limits that it names exist, and every Markdown link resolves.
+
+Arguments restrict the test to the pages whose paths contain one of them."""
+import functools, glob, os, re, subprocess, sys, urllib.parse
+from penstock import ROOT
+from concurrent.futures import ThreadPoolExecutor
+
+from manual import FENCE, PROGRAMS, Session, blocks, pages, read
+
+CODE_SPAN = re.compile(r"`([^`]+)`")
+INVOCATION = re.compile(r"(?:^|[;&|(]|\bsudo(?: -u \w+)?|\bexec(?: -\w+)* \S+(?: --)?) *(?:\w+=\S* +)*(penstockd?) +([^;&|)<>#\n]*)", re.M)
+
+
+def is_chosen(path):
+    return not sys.argv[1:] or any(word in path for word in sys.argv[1:])
+
+
+def markdown_files():
+    for folder, folders, names in os.walk(ROOT):
+        folders[:] = [name for name in folders if name not in (".git", "build", "node_modules")]
+        yield from (os.path.relpath(os.path.join(folder, name), ROOT) for name in names if name.endswith(".md"))
+
+
+def prose(page):
+    return FENCE.sub("", read(page))
+
+
+@functools.cache
+def anchors(page):
+    """Returns the anchors that GitHub gives to the headings of a page."""
+    found = set()
+    for heading in re.findall(r"^#+ +(.*)$", prose(page), re.M):
+        name = re.sub(r"[^\w -]", "", re.sub(r"\]\([^)]*\)", "", heading).strip().lower()).replace(" ", "-")
+        found.add(next(one for one in (name, *("%s-%d" % (name, count) for count in range(1, 100))) if one not in found))
+    return found
+
+
+def broken_links(page):
+    for link in re.findall(r"\]\(([^)\s]+)[^)]*\)", CODE_SPAN.sub("", prose(page))):
+        if re.match(r"[a-z]+:", link):
+            continue
+        path, _, anchor = urllib.parse.unquote(link).partition("#")
+        target = os.path.normpath(os.path.join(os.path.dirname(page), path)) if path else page
+        if not os.path.exists(os.path.join(ROOT, target)):
+            yield "%s: the link to %s leads to no file" % (page, link)
+        elif anchor and target.endswith(".md") and anchor not in anchors(target):
+            yield "%s: the link to %s leads to no heading" % (page, link)
+
+
+@functools.cache
+def printed(program, *arguments):
+    return subprocess.run([os.path.join(PROGRAMS, program), *arguments], capture_output=True, text=True, timeout=60).stdout
+
+
+def unknown_words(program, words):
+    """Yields the command, subcommand and flags of a command line that --help does not mention."""
+    text = printed(program, "--help")
+    if program == "penstock" and words and re.fullmatch("[a-z-]+", words[0]) and words[0][0] != "-":
+        own = printed(program, words[0], "--help")
+        if not own:
+            yield words[0]
+        second = re.findall(r"penstock %s +(\S+)" % words[0], own.split("\n\n")[0])
+        if second and all(word[0].islower() for word in second) and words[1:] and re.fullmatch("[a-z][a-z-]*", words[1]):
+            if words[1] not in "|".join(second).split("|"):
+                yield words[1]
+        text += own
+    for flag in (re.match(r"--[a-z][a-z-]*|-[A-Za-z]", word) for word in words):
+        if flag and not re.search(r"(?<![\w-])%s(?![\w-])" % flag[0], text):
+            yield flag[0]
+
+
+def unknown_names(page):
+    spans = [" ".join(span.split()) for span in CODE_SPAN.findall(prose(page))]
+    for text in spans + [block.text for block in blocks(page) if block.language == "sh" and "fails" not in block.notes]:
+        for program, line in INVOCATION.findall(re.sub(r"'[^'\n]*'|\"[^\"\n]*\"", "TEXT", text.replace("\\\n", " "))):
+            for word in unknown_words(program, line.split()):
+                yield "%s: `%s %s`: --help does not know %s" % (page, program, line.strip(), word)
+    for span in spans:
+        option = re.fullmatch(r"(penstock(\.[a-z]+){2,})(=.*)?", span)
+        if option and "\n#%s=" % option[1] not in printed("penstockd", "--sample-config"):
+            yield "%s: there is no option %s" % (page, option[1])
+    for block in blocks(page):
+        if "tested by" in block.notes and not os.path.isfile(os.path.join(ROOT, block.notes["tested by"])):
+            yield "%s: there is no test %s" % (block.where, block.notes["tested by"])
+        if block.notes.get("not run") == "":
+            yield "%s: `not run` needs a reason" % block.where
+
+
+def wrong_limits(page):
+    """A comment after a number names the constant that defines it, and the constant's file if the name is not unique."""
+    limits = re.findall(r"([\d,]+)(?: ([KMG])B)? <!-- (?:(\S+) )?([A-Z_]+) -->", read(page))
+    sources = {path: read(path) for path in glob.glob("broker/**/*.[ch]", recursive=True)} if limits else {}
+    for number, unit, file, name in limits:
+        defined = [int(base) << int(shift or 0) for path, text in sources.items() if file in ("", os.path.basename(path))
+                   for base, shift in re.findall(r"#define %s +\(?(?:INT64_C\()?(\d+)[u)]?(?: << (\d+))?" % name, text)]
+        if defined != [int(number.replace(",", "")) << {"": 0, "K": 10, "M": 20, "G": 30}[unit]]:
+            yield "%s: %s is given as %s%s, but the code has %s" % (page, name, number, unit, defined)
+
+
+def page_failures(page):
+    try:
+        failures = [*unknown_names(page), *wrong_limits(page)]
+        session = Session(page)
+    except AssertionError as failure:
+        return [str(failure)]
+    try:
+        session.run()
+    except AssertionError as failure:
+        failures.append(str(failure))
+    return failures
+
+
+chosen = list(filter(is_chosen, pages()))
+assert chosen, "no page matches"
+with ThreadPoolExecutor(3) as pool:
+    failures = [failure for found in pool.map(page_failures, chosen) for failure in found]
+failures += [failure for page in filter(is_chosen, markdown_files()) for failure in broken_links(page)]
+print("\n".join([*failures, "%d pages, %d failures" % (len(chosen), len(failures))]))
+sys.exit(bool(failures))

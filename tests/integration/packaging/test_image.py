@@ -1,0 +1,258 @@
+"""The container images, unpacked and run as an engine would: read-only, with no rights, the start script of Testcontainers."""
+import importlib.util, json, os, socket, subprocess, sys, tarfile, tempfile
+
+import rooms
+from penstock import ROOT, BUILD, TMP, run
+
+ARCHIVE = os.path.join(TMP, "penstock-image.tar")
+MB = 1 << 20
+
+# what org.testcontainers.kafka.KafkaContainer sets
+TESTCONTAINERS = {
+    "CLUSTER_ID": "4L6g3nShT-eMCtK--X86sw",
+    "KAFKA_LISTENERS": "PLAINTEXT://0.0.0.0:9092,BROKER://0.0.0.0:9093,CONTROLLER://0.0.0.0:9094",
+    "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "BROKER:PLAINTEXT,PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
+    "KAFKA_INTER_BROKER_LISTENER_NAME": "BROKER",
+    "KAFKA_PROCESS_ROLES": "broker,controller",
+    "KAFKA_CONTROLLER_LISTENER_NAMES": "CONTROLLER",
+    "KAFKA_NODE_ID": "1",
+    "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@localhost:9094",
+    "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR": "1",
+    "KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS": "1",
+    "KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR": "1",
+    "KAFKA_TRANSACTION_STATE_LOG_MIN_ISR": "1",
+    "KAFKA_LOG_FLUSH_INTERVAL_MESSAGES": str((1 << 63) - 1),
+    "KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS": "0",
+}
+
+
+class Image:
+    def __init__(self, tag):
+        """Unpacks it by Docker's manifest, and compares that with the OCI layout's."""
+        with tarfile.open(ARCHIVE) as archive:
+            read = lambda name: json.load(archive.extractfile(name))
+            manifest = next(image for image in read("manifest.json") if "penstock:" + tag in image["RepoTags"])
+            described = next(entry for entry in read("index.json")["manifests"]
+                             if entry["annotations"]["org.opencontainers.image.ref.name"] == tag)
+            layout = read("blobs/sha256/" + described["digest"].split(":")[1])
+            assert ["blobs/sha256/" + layer["digest"].split(":")[1] for layer in layout["layers"]] == manifest["Layers"]
+            self.config = read(manifest["Config"])["config"]
+            self.bytes = sum(layer["size"] for layer in layout["layers"])
+            self.folder = tempfile.mkdtemp(prefix=tag, dir=TMP)
+            os.chmod(self.folder, 0o755)
+            for name in manifest["Layers"]:
+                with tarfile.open(fileobj=archive.extractfile(name), mode="r:gz") as layer:
+                    layer.extractall(self.folder, numeric_owner=True)
+        # engines make these
+        for name in ("dev", "proc"):
+            os.makedirs(os.path.join(self.folder, name), exist_ok=True)
+        with open(self.folder + "/etc/hosts", "w") as f:
+            f.write("127.0.0.1 localhost %s\n" % socket.gethostname())
+
+    def run(self, script, writable=(), user=None, **environment):
+        """$run before a command runs it in the container, as its user and with its environment.  Each volume is new, and has
+        the owner and mode of the image's folder."""
+        variables = dict(variable.split("=", 1) for variable in self.config["Env"])
+        variables.update(environment)
+        words = " ".join("%s=%s" % pair for pair in variables.items())
+        mounts = """
+mount --bind $ROOT $ROOT
+mount -o remount,bind,ro $ROOT
+mount --bind /dev $ROOT/dev
+for folder in %s; do mount -t tmpfs -o $(stat -c uid=%%u,gid=%%g,mode=%%a $ROOT$folder) tmpfs $ROOT$folder; done
+run="env -i %s $(command -v chroot) --userspec=%s $ROOT"
+""" % (" ".join([*self.config["Volumes"], *writable]), words, user or self.config["User"])
+        return rooms.Room(self.folder, mounts).run(script)
+
+
+def make():
+    environment = {k: v for k, v in os.environ.items() if not k.startswith("MAKE") and k != "MFLAGS"}
+    subprocess.run(["make", "-s", "image-files", "BUILD=" + os.path.relpath(BUILD, ROOT), "PACKAGES=" + TMP], check=True, cwd=ROOT,
+                   env=environment)
+
+
+def the_daemon_serves_in_an_image_of_a_few_megabytes():
+    image = Image("latest")
+    assert image.bytes < 8 * MB, image.bytes
+    assert set(image.config["ExposedPorts"]) == {"9092/tcp", "9644/tcp"}, image.config
+    out = image.run("""
+$run %s 2>&1 &
+until $run penstock cluster ping >/dev/null 2>&1; do kill -0 $!; sleep 0.05; done
+echo hello | $run penstock produce -t greetings
+$run penstock consume -t greetings -o beginning -e
+$run penstock topics describe greetings
+kill $!
+wait $!
+""" % " ".join(image.config["Entrypoint"]), KAFKA_NUM_PARTITIONS="3")
+    assert "hello\n" in out and "clean=true" in out, out
+    assert "greetings  3 partitions\n" in out, out
+
+
+def a_mounted_file_overrides_the_values_of_the_image():
+    image = Image("latest")
+    with open(image.folder + "/etc/server.properties", "w") as f:
+        f.write("listeners=SASL_PLAINTEXT://127.0.0.1:9092\nadvertised.listeners=SASL_PLAINTEXT://localhost:9092\n"
+                "sasl.enabled.mechanisms=SCRAM-SHA-256\nlog.dirs=/var/lib/penstock/mine\n")
+    out = image.run("""
+log=$ROOT/var/lib/penstock/out
+$run %s -c /etc/server.properties >$log 2>&1 &
+until grep -q daemon.ready $log; do kill -0 $! || { cat $log; exit 1; }; sleep 0.05; done
+kill $!
+wait $!
+cat $log
+ls $ROOT/var/lib/penstock/mine
+""" % " ".join(image.config["Entrypoint"]))
+    assert "SASL_PLAINTEXT" in out and "meta.properties" in out, out
+
+
+START = """
+log=$ROOT/var/lib/penstock/out
+start() {
+    $run penstockd --environment >$log 2>&1 &
+    until grep -q daemon.ready $log; do kill -0 $! || { cat $log; exit 1; }; sleep 0.05; done
+}
+stop() { kill $!; wait $!; cat $log; }
+"""
+
+
+def round_trip(options):
+    return "echo hello | $run penstock produce -t t %s\n$run penstock consume -t t -o beginning -e %s\n" % (options, options)
+
+
+def any_user_keeps_data_on_the_volumes_of_other_images():
+    image = Image("latest")
+    for user, volume, data in (("1000:1000", None, "/var/lib/penstock"), ("1000650000:0", "/var/lib/kafka/data", "/var/lib/kafka/data"),
+                               ("1001:0", "/bitnami", "/bitnami/kafka/data")):
+        out = image.run(START + "start\nstop\nls $ROOT" + data, [volume] if volume else [], user)
+        assert "meta.properties" in out and "not on a volume" not in out, out
+    out = image.run("$run penstockd --environment --check-config 2>&1", KAFKA_LOG_DIRS="/var/lib/kafka/data")
+    assert "/var/lib/kafka/data is not on a volume" in out, out
+
+
+def listeners_follow_the_advertised_ones():
+    image = Image("latest")
+    out = image.run(START + "start\n" + round_trip("-b localhost:29092") + "$run penstock cluster ping -b localhost:9092\nstop",
+                    KAFKA_ADVERTISED_LISTENERS="PLAINTEXT://localhost:29092")
+    assert "hello\n" in out, out
+    out = image.run(START + "start\n" + round_trip("-b localhost:29092") + "stop", KAFKA_LISTENERS="PLAINTEXT://:29092")
+    assert "hello\n" in out, out
+    out = image.run(START + "start\nstop", KAFKA_ADVERTISED_LISTENERS="PLAINTEXT://localhost:29092",
+                    KAFKA_LISTENER_SECURITY_PROTOCOL_MAP="PLAINTEXT:SASL_PLAINTEXT", KAFKA_SASL_ENABLED_MECHANISMS="SCRAM-SHA-512")
+    assert out.count("daemon.ready") == 1 and ":29092 protocol=SASL_PLAINTEXT" in out, out
+
+
+def the_shipped_compose_files_work():
+    if importlib.util.find_spec("yaml") is None:
+        print("no PyYAML: the compose files are not read")
+        return
+    import yaml
+
+    def service(name):
+        with open(os.path.join(ROOT, "conf/compose", name)) as f:
+            return yaml.safe_load(f)["services"]["penstock"]
+
+    plain, secured = service("compose.yaml"), service("secured.yaml")
+    image = Image(plain["image"].split(":")[1])
+    out = image.run(START + "start\n" + round_trip("") + "$run %s\n$run penstock cluster ping -b localhost:19092\nstop"
+                    % " ".join(plain["healthcheck"]["test"][1:]), **plain["environment"])
+    assert "hello\n" in out and "has no effect" not in out and "unknown option" not in out, out
+    secrets = secured["volumes"][1].split(":")[1]
+    os.makedirs(image.folder + secrets)
+    subprocess.run([os.path.join(BUILD, "penstock"), "certs", "-q", image.folder + secrets, "--host", "localhost,127.0.0.1"],
+                   check=True)
+    with open(image.folder + secrets + "/users", "w") as f:
+        f.write('admin="change-me" guest="other"\n')
+    subprocess.run(["chown", "-R", "1000:1000", image.folder + secrets], check=True)
+    login = "-X security.protocol=SASL_SSL -X ssl.ca.location=%s/ca.pem -X sasl.mechanism=SCRAM-SHA-512 " % secrets
+    out = image.run(START + "start\n" + round_trip(login + "-X sasl.username=admin -X sasl.password=change-me") +
+                    "$run penstock topics create u %s -X sasl.username=guest -X sasl.password=other 2>&1 || echo denied\nstop" % login,
+                    user="1000:1000", **secured["environment"])
+    assert "hello\n" in out and "denied\n" in out and "warning:" not in out, out
+
+
+def a_topic_of_an_overlays_lower_layer_can_be_made_again():
+    with open("/proc/filesystems") as f:
+        if "overlay" not in f.read():
+            print("no overlayfs")
+            return
+    out = Image("latest").run(START + """
+data=$ROOT/var/lib/kafka/data
+start
+echo old | $run penstock produce -t t
+stop >/dev/null
+mkdir $ROOT/tmp/lower $ROOT/tmp/upper $ROOT/tmp/work
+chmod 777 $ROOT/tmp/upper
+cp -a $data/. $ROOT/tmp/lower
+mount -t overlay -o lowerdir=$ROOT/tmp/lower,upperdir=$ROOT/tmp/upper,workdir=$ROOT/tmp/work,redirect_dir=off overlay $data
+: >$log
+start
+$run penstock topics delete t
+$run penstock topics create t
+""" + round_trip("") + "stop", ["/tmp", "/var/lib/kafka/data"])
+    assert "hello\n" in out and "old\n" not in out and "ERROR" not in out, out
+
+
+def testcontainers_starts_it_as_apache_kafka():
+    if not os.path.exists("/bin/busybox"):
+        print("no busybox (Debian's busybox-static): there is no image for Testcontainers")
+        return
+    for script, variables in (("/etc/kafka/docker/run", {}), ("/etc/confluent/docker/run", {"KAFKA_PENSTOCK_HTTP_LISTENER": ""})):
+        start_as_testcontainers_does(script, variables)
+
+
+def start_as_testcontainers_does(script, variables):
+    out = Image("testcontainers").run("""
+$run sh -c 'while [ ! -f /tmp/testcontainers_start.sh ]; do sleep 0.1; done; /tmp/testcontainers_start.sh' >$ROOT/tmp/out 2>&1 &
+# copied in once the engine has told which port of the host leads to the container's
+cat >$ROOT/tmp/new <<END
+#!/bin/bash
+export KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092,BROKER://$(hostname):9093
+%s
+END
+chmod 777 $ROOT/tmp/new
+mv $ROOT/tmp/new $ROOT/tmp/testcontainers_start.sh
+until grep 'Transitioning from RECOVERY to RUNNING' $ROOT/tmp/out; do kill -0 $! || { cat $ROOT/tmp/out; exit 1; }; sleep 0.05; done
+echo hello | $run penstock produce -t greetings # at once: it was ready
+$run penstock consume -t greetings -o beginning -e
+cat $ROOT/tmp/out # which says it once, as Testcontainers counts
+""" % script, ["/tmp"], **TESTCONTAINERS, **variables)
+    assert "hello\n" in out and out.count("Transitioning from RECOVERY to RUNNING") == 2, out
+
+
+def kubernetes_runs_the_image_as_it_wants_to_be_run():
+    if importlib.util.find_spec("yaml") is None:
+        print("no PyYAML: the manifest is not read")
+        return
+    import yaml
+    with open(os.path.join(ROOT, "conf/kubernetes/penstock.yaml")) as f:
+        service, workload = yaml.safe_load_all(f)
+    pod = workload["spec"]["template"]
+    container, = pod["spec"]["containers"]
+    with tarfile.open(ARCHIVE) as archive:
+        tags = [tag for image in json.load(archive.extractfile("manifest.json")) for tag in image["RepoTags"]]
+    assert container["image"] in tags, tags
+    config = Image("latest").config
+    ports = {port["name"]: port["containerPort"] for port in container["ports"]}
+    assert {"%d/tcp" % port for port in ports.values()} == set(config["ExposedPorts"])
+    assert {port["name"]: port["port"] for port in service["spec"]["ports"]} == ports
+    security = pod["spec"]["securityContext"]
+    assert "%(runAsUser)d:%(runAsGroup)d" % security == config["User"] and security["fsGroup"] == security["runAsGroup"]
+    labels = pod["metadata"]["labels"]
+    assert service["spec"]["selector"] == workload["spec"]["selector"]["matchLabels"] == labels
+    assert service["metadata"]["name"] == workload["spec"]["serviceName"]
+    variables = {variable["name"]: variable.get("value") for variable in container["env"]}
+    hosts = [host.strip() for host in variables["KAFKA_PENSTOCK_HTTP_HOSTS"].split(",")]
+    assert variables["KAFKA_ADVERTISED_LISTENERS"].split("/")[2].split(":")[0] in hosts, hosts
+    mount, = container["volumeMounts"]
+    claim, = workload["spec"]["volumeClaimTemplates"]
+    assert [mount["mountPath"]] == list(config["Volumes"]) and mount["name"] == claim["metadata"]["name"]
+
+
+missing = rooms.lacking()
+if missing or not os.path.exists(os.path.join(BUILD, "static/penstockd")):
+    print(missing or "no static programs in this configuration")
+    sys.exit(77)
+run(make, the_daemon_serves_in_an_image_of_a_few_megabytes, a_mounted_file_overrides_the_values_of_the_image,
+    any_user_keeps_data_on_the_volumes_of_other_images, listeners_follow_the_advertised_ones, the_shipped_compose_files_work,
+    a_topic_of_an_overlays_lower_layer_can_be_made_again, testcontainers_starts_it_as_apache_kafka,
+    kubernetes_runs_the_image_as_it_wants_to_be_run)

@@ -1,0 +1,195 @@
+"""What `make install` leaves is whole and works: programs, library, manuals, completion; and so does the manual's C example."""
+import glob, os, re, shutil, subprocess
+
+from penstock import ROOT, BUILD, TMP, Broker, run
+
+SANITIZED = os.path.basename(os.path.normpath(BUILD)) in ("asan", "tsan", "fuzz")
+TREE = os.path.join(TMP, "tree")
+PROGRAM = os.path.join(TREE, "usr/bin/penstock")
+FILES = """
+etc/penstock/penstock.properties
+usr/bin/penstock
+usr/bin/penstockd
+usr/include/penstock/penstock.h
+usr/lib/cmake/Penstock/PenstockConfig.cmake
+usr/lib/libpenstock.a
+usr/lib/libpenstock.so
+usr/lib/libpenstock.so.0
+usr/lib/pkgconfig/penstock.pc
+usr/lib/systemd/system/penstock.service
+usr/lib/sysusers.d/penstock.conf
+usr/sbin/penstockd
+usr/share/bash-completion/completions/penstock
+usr/share/bash-completion/completions/penstockd
+usr/share/doc/penstock/LICENSE
+usr/share/doc/penstock/README.md
+usr/share/doc/penstock/penstock.properties
+usr/share/man/man1/penstock.1
+usr/share/man/man3/libpenstock.3
+usr/share/man/man8/penstockd.8
+usr/share/penstock/grafana/README.md
+usr/share/penstock/grafana/penstock.json
+usr/share/penstock/prometheus/README.md
+usr/share/penstock/prometheus/alerts.yml
+usr/share/penstock/prometheus/prometheus.yml
+usr/share/penstock/prometheus/rules.yml
+usr/share/zsh/site-functions/_penstock
+""".split() + ["usr/share/doc/penstock/" + guide for guide in glob.glob("*/docs/*", root_dir=ROOT)]
+
+
+def read(*path):
+    with open(os.path.join(*path)) as f:
+        return f.read()
+
+
+def output(*command, **options):
+    return subprocess.run(command, check=True, capture_output=True, text=True, timeout=120, **options).stdout
+
+
+def make(target, tree=TREE, *variables):
+    environment = {k: v for k, v in os.environ.items() if not k.startswith("MAKE") and k != "MFLAGS"}
+    subprocess.run(["make", "-s", target, "BUILD=" + os.path.relpath(BUILD, ROOT), "DESTDIR=" + tree, "PREFIX=/usr", *variables],
+                   check=True, cwd=ROOT, env=environment)
+
+
+def install():
+    make("install-files")
+
+
+def files(tree):
+    return sorted(os.path.relpath(os.path.join(folder, name), tree) for folder, _, names in os.walk(tree) for name in names)
+
+
+def the_tree_has_every_file_and_no_other():
+    install()
+    assert files(TREE) == sorted(FILES), set(files(TREE)) ^ set(FILES)
+    assert output(PROGRAM, "--version").startswith("penstock ")
+
+
+def a_second_installation_keeps_the_configuration():
+    path = os.path.join(TREE, "etc/penstock/penstock.properties")
+    with open(path, "w") as f:
+        f.write("num.partitions=7\n")
+    install()
+    assert read(path) == "num.partitions=7\n"
+
+
+def uninstalling_leaves_the_configuration_alone():
+    tree = os.path.join(TMP, "uninstalled")
+    libraries = "LIBDIR=/usr/lib/here"
+    make("install-files", tree, libraries)
+    with open(os.path.join(tree, "usr/lib/here/pkgconfig/penstock.pc")) as f:
+        assert "libdir=${prefix}/lib/here\n" in f.read()
+    with open(os.path.join(tree, "usr/lib/here/libother.so"), "w"):
+        pass
+    make("uninstall", tree, libraries)
+    assert files(tree) == ["etc/penstock/penstock.properties", "usr/lib/here/libother.so"], files(tree)
+
+
+def the_unit_starts_what_was_installed():
+    unit = read(TREE, "usr/lib/systemd/system/penstock.service")
+    assert not re.search("@[A-Z]+@", unit) and "Type=notify\n" in unit, unit
+    command = re.search(r"^ExecStart=(.*)$", unit, re.M).group(1).split()
+    assert command[0] == "/usr/sbin/penstockd" and "/etc/penstock/penstock.properties" in command, command
+    command = [TREE + word if word.startswith("/usr") or word.startswith("/etc") else word for word in command]
+    assert output(*command, "--check-config") == "the options are valid\n"
+    user = re.search(r"^User=(.*)$", unit, re.M).group(1)
+    assert "\nu %s " % user in read(TREE, "usr/lib/sysusers.d/penstock.conf")
+    if shutil.which("systemd-analyze") is None:
+        print("no systemd-analyze: the unit is not verified")
+        return
+    path = os.path.join(TMP, "penstock.service")
+    with open(path, "w") as f:
+        f.write(unit.replace("ExecStart=/usr", "ExecStart=%s/usr" % TREE))
+    done = subprocess.run(["systemd-analyze", "verify", "--man=no", path], capture_output=True, text=True)
+    complaints = [line for line in done.stderr.splitlines() if "penstock" in line]
+    assert not complaints, complaints
+
+
+def manuals_say_all_that_the_programs_say():
+    daemon = read(TREE, "usr/share/man/man8/penstockd.8")
+    keys = re.findall(r"^#([a-z][\w.]+)=", output(os.path.join(TREE, "usr/sbin/penstockd"), "--sample-config"), re.M)
+    assert len(keys) > 50, keys
+    assert sorted(re.findall(r"^\.It Cm (\S+)$", daemon.split(".Ss Topic settings")[0], re.M)) == sorted(keys)
+    assert ".It Cm retention.ms\n" in daemon and "--check-config" in daemon.split(".Sh OPTIONS")[0]
+    commands = re.findall(r"^\.Ss penstock (\w+):", read(TREE, "usr/share/man/man1/penstock.1"), re.M)
+    assert commands == re.findall(r"^  (\w+) ", output(PROGRAM, "--help").split("\n\n")[2], re.M), commands
+    promised = re.findall(r"\bpst_\w+(?=\()", read(TREE, "usr/include/penstock/penstock.h"))
+    named = re.findall(r"\.Fn (pst_\w+)", read(TREE, "usr/share/man/man3/libpenstock.3"))
+    assert named and set(named) <= set(promised), set(named) - set(promised)
+    if shutil.which("mandoc") is None:
+        print("no mandoc: the pages' markup is not looked at")
+        return
+    for page in (name for name in FILES if "/man/" in name):
+        subprocess.run(["mandoc", "-T", "lint", "-W", "error", os.path.join(TREE, page)], check=True)
+
+
+def complete(*words):
+    """The completions bash would offer for the last word."""
+    script = '. "$1"; shift; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _${1##*/}; printf "%s\\n" "${COMPREPLY[@]}"'
+    return output("bash", "-c", script, "bash", os.path.join(TREE, "usr/share/bash-completion/completions/penstock"),
+                  *words).split()
+
+
+def bash_completes_commands_options_and_topics():
+    assert complete(PROGRAM, "to") == ["topics"]
+    assert set(complete(PROGRAM, "topics", "")) == {"list", "describe", "create", "delete", "partitions"}
+    assert complete(PROGRAM, "topics", "create", "--part") == ["--partitions"]
+    assert complete(PROGRAM, "consume", "--boot") == ["--bootstrap-server"]
+    assert complete(os.path.join(TREE, "usr/sbin/penstockd"), "--set", "num.part") == ["num.partitions="]
+    broker = Broker("completion").start()
+    try:
+        os.environ["PENSTOCK_BROKER"] = "127.0.0.1:%d" % broker.port
+        subprocess.run([PROGRAM, "topics", "create", "orders", "-q"], check=True)
+        assert complete(PROGRAM, "consume", "-t", "ord") == ["orders"]
+        broker.stop()
+    finally:
+        broker.kill()
+    if shutil.which("zsh"):
+        subprocess.run(["zsh", "-n", os.path.join(TREE, "usr/share/zsh/site-functions/_penstock")], check=True)
+
+
+def the_installed_library_works():
+    if SANITIZED:
+        print("the library is not linked into a plain program in this configuration")
+        return
+    examples = re.findall(r"^```c\n(.*?)^```$", read(ROOT, "client/docs/c-library.md"), re.M | re.S)
+    broker = Broker("example").start()
+    try:
+        the_c_example_works(next(source for source in examples if "acknowledged at offset" in source), broker.port)
+        broker.stop()
+    finally:
+        broker.kill()
+
+
+def the_c_example_works(source, port):
+    assert len(source.splitlines()) <= 30, "it is to be read by people in a hurry"
+    path = os.path.join(TMP, "greet")
+    # a name that the library's sources use as well: it is the program's own
+    source = source.replace("127.0.0.1:9092", "127.0.0.1:%d" % port) + "void arena_alloc(void);\nvoid arena_alloc(void) {}\n"
+    with open(path + ".c", "w") as f:
+        f.write(source)
+    environment = dict(os.environ, PKG_CONFIG_PATH=os.path.join(TREE, "usr/lib/pkgconfig"), PKG_CONFIG_SYSROOT_DIR=TREE)
+    compiler = os.environ.get("CC", "cc").split()
+    for kind, flags in (("shared", []), ("static", ["-static"])):
+        flags += output("pkg-config", "--cflags", "--libs", *["-" + flag for flag in flags], "penstock", env=environment).split()
+        subprocess.run([*compiler, "-Wall", "-Wextra", "-Werror", path + ".c", "-o", path, *flags], check=True)
+        out = output(path, env=dict(os.environ, LD_LIBRARY_PATH=os.path.join(TREE, "usr/lib")))
+        assert out.startswith("acknowledged at offset "), (kind, out)
+    if shutil.which("cmake") is None:
+        print("no cmake: the CMake package is not tried")
+        return
+    project = os.path.join(TMP, "project")
+    os.mkdir(project)
+    with open(project + "/CMakeLists.txt", "w") as f:
+        f.write("cmake_minimum_required(VERSION 3.10)\nproject(greet C)\nfind_package(Penstock REQUIRED)\n"
+                "add_executable(greet ../greet.c)\ntarget_link_libraries(greet Penstock::penstock)\n")
+    output("cmake", "-S", project, "-B", project, "-DCMAKE_PREFIX_PATH=" + os.path.join(TREE, "usr"))
+    subprocess.run(["cmake", "--build", project], check=True)
+    assert output(project + "/greet").startswith("acknowledged at offset ")
+
+
+run(the_tree_has_every_file_and_no_other, a_second_installation_keeps_the_configuration,
+    uninstalling_leaves_the_configuration_alone, the_unit_starts_what_was_installed,
+    manuals_say_all_that_the_programs_say, bash_completes_commands_options_and_topics,
+    the_installed_library_works)

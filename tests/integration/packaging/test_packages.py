@@ -1,0 +1,137 @@
+"""The packages: installed, upgraded, removed and purged in a copy of this system that forgets all of it.
+
+PENSTOCK_ROOT is another system to install into, such as mmdebstrap makes with the libraries that the packages need."""
+import functools, glob, os, shutil, subprocess, sys
+
+import rooms
+from penstock import ROOT, BUILD, TMP, run
+
+SYSTEM = os.environ.get("PENSTOCK_ROOT", "/")
+CONFIGURATION = "/etc/penstock/penstock.properties"
+
+
+@functools.cache
+def make(version, target="deb-files"):
+    """The packages' paths."""
+    folder = os.path.join(TMP, target + version)
+    environment = {k: v for k, v in os.environ.items() if not k.startswith("MAKE") and k != "MFLAGS"}
+    subprocess.run(["make", "-s", target, "BUILD=" + os.path.relpath(BUILD, ROOT), "VERSION=" + version, "PACKAGES=" + folder],
+                   check=True, cwd=ROOT, env=environment)
+    return sorted(glob.glob(folder + "/*.deb") + glob.glob(folder + "/*/*.rpm"))
+
+
+def the_packages_please_lintian():
+    first = make("0.1.0")
+    assert [os.path.basename(path).split("_")[0] for path in first] == ["libpenstock-dev", "libpenstock0", "penstock"], first
+    if shutil.which("lintian") is None:
+        print("no lintian: the packages are not checked for Debian's rules")
+        return
+    subprocess.run(["lintian", "--allow-root", "--fail-on", "error,warning", *first], check=True)
+
+
+def copy_of_the_system():
+    """Writes go to a folder of ours; /run is empty, so that no script finds this machine's service manager.  What dpkg knows is
+    copied, for this machine may install something meanwhile."""
+    for name in ("changes", "work", "root"):
+        os.makedirs(os.path.join(TMP, name))
+    subprocess.run(["cp", "-a", os.path.join(SYSTEM, "var/lib/dpkg"), TMP], check=True)
+    return rooms.Room(os.path.join(TMP, "root"), """
+mount -t overlay overlay -o lowerdir=%s,upperdir=%s/changes,workdir=%s/work $ROOT
+mount --bind %s/dpkg $ROOT/var/lib/dpkg
+mount -t tmpfs tmpfs $ROOT/run
+mount -t tmpfs tmpfs $ROOT/tmp
+rm -f $ROOT/var/lib/man-db/auto-update # its index takes longer than all the rest
+inside() { DEBIAN_FRONTEND=noninteractive chroot $ROOT "$@"; }
+install_packages() { for package in "$@"; do cp $package $ROOT/tmp/; done; inside sh -c 'dpkg -i /tmp/*.deb'; }
+""" % (SYSTEM, TMP, TMP, TMP))
+
+
+def an_installed_daemon_serves_this_machine(room):
+    out = room.run("""
+install_packages $PACKAGES
+inside stat -c '%a %U:%G' /etc/penstock /etc/penstock/penstock.properties
+inside ls /etc/systemd/system/multi-user.target.wants/penstock.service
+inside sh -c 'ldconfig -p | grep -c libpenstock.so.0'
+# as the unit does it
+inside install -d -m 750 -o penstock -g penstock /var/lib/penstock
+echo "secret" >$ROOT/etc/penstock/key.pem
+chmod 640 $ROOT/etc/penstock/key.pem
+chroot --userspec=penstock:penstock $ROOT cat /etc/penstock/key.pem
+XDG_DATA_HOME=/var/lib chroot --userspec=penstock:penstock $ROOT /usr/sbin/penstockd -c /etc/penstock/penstock.properties 2>$ROOT/tmp/log &
+for i in $(seq 600); do grep -q daemon.ready $ROOT/tmp/log && break; sleep 0.1; done
+grep -o 'daemon.ready.*address=[^ ]*' $ROOT/tmp/log || cat $ROOT/tmp/log
+echo kept | inside penstock produce -t orders
+kill $!
+wait $!
+""", PACKAGES=" ".join(make("0.1.0")))
+    for line in ("2750 root:penstock", "640 root:penstock", "/etc/systemd/system/multi-user.target.wants/penstock.service", "1",
+                 "secret"):
+        assert line in out.splitlines(), (line, out)
+    assert "address=127.0.0.1:9092" in out, out
+
+
+def an_upgrade_keeps_what_the_administrator_wrote(room):
+    out = room.run("""
+echo num.partitions=7 >$ROOT%s
+chmod 600 $ROOT/etc/penstock/key.pem
+chmod 2770 $ROOT/etc/penstock
+install_packages $PACKAGES
+cat $ROOT%s
+inside stat -c '%%a %%U:%%G' /etc/penstock /etc/penstock/key.pem
+inside dpkg-query -W penstock libpenstock0
+""" % (CONFIGURATION, CONFIGURATION), PACKAGES=" ".join(make("0.1.1")))
+    for line in ("num.partitions=7", "2770 root:penstock", "600 root:penstock", "penstock\t0.1.1"):
+        assert line in out.splitlines(), (line, out)
+
+
+def only_a_purge_takes_the_configuration_and_nothing_takes_data(room):
+    out = room.run("""
+inside dpkg --remove penstock libpenstock-dev libpenstock0
+! inside which penstockd penstock
+cat $ROOT%s
+inside dpkg --purge penstock 2>&1
+! ls $ROOT%s
+! ls $ROOT/etc/systemd/system/multi-user.target.wants/penstock.service
+ls -d $ROOT/var/lib/penstock/orders-0
+""" % (CONFIGURATION, CONFIGURATION))
+    assert "num.partitions=7\n" in out and "stay in /var/lib/penstock" in out and "/orders-0\n" in out, out
+
+
+def rpm_installs_the_same(room):
+    if shutil.which("rpmbuild") is None or not os.path.exists(os.path.join(SYSTEM, "usr/bin/rpm")):
+        print("no rpm: that package is not tried")
+        return
+    # Debian's rpm knows nothing of what dpkg has installed
+    out = room.run("""
+for package in $PACKAGES; do cp $package $ROOT/tmp/; done
+inside sh -c 'rpm --install --nodeps /tmp/*.rpm'
+inside stat -c '%a %U:%G' /etc/penstock /etc/penstock/penstock.properties
+inside penstock --version
+inside penstockd -c /etc/penstock/penstock.properties --check-config
+test -e $ROOT/usr/lib64/libpenstock.so.0
+inside rpm --erase penstock
+! inside which penstockd penstock
+""", PACKAGES=" ".join(make("0.1.0", "rpm-files")))
+    assert out.splitlines() == ["2750 root:penstock", "640 root:penstock", "penstock 0.1.0", "the options are valid"], out
+
+
+if os.path.basename(os.path.normpath(BUILD)) in ("asan", "tsan", "fuzz") or shutil.which("dpkg-shlibdeps") is None:
+    print("packages are made by Debian's tools, of a release")
+    sys.exit(77)
+tests = [the_packages_please_lintian]
+missing = rooms.lacking() or (None if shutil.which("systemd-sysusers") or SYSTEM != "/" else "no systemd-sysusers")
+if not missing:
+    room = copy_of_the_system()
+    try:
+        room.run("true")
+    except AssertionError as error:  # within a container, perhaps, whose root cannot be copied so
+        missing = str(error).strip().splitlines()[-1]
+if missing:
+    print("not installed:", missing)
+else:
+    for test in (an_installed_daemon_serves_this_machine, an_upgrade_keeps_what_the_administrator_wrote,
+                 only_a_purge_takes_the_configuration_and_nothing_takes_data, rpm_installs_the_same):
+        step = lambda test=test: test(room)
+        step.__name__ = test.__name__
+        tests.append(step)
+run(*tests)

@@ -1,0 +1,174 @@
+"""penstockd as a service manager and an operator see it: readiness, reload, log lines, exit status."""
+import http.client, json, os, re, signal, socket, subprocess, threading
+
+from faults import FaultyBroker
+from penstock import *
+
+DAEMON = os.path.join(BUILD, "penstockd")
+
+
+def readiness_is_told_to_the_service_manager():
+    path = os.path.join(TMP, "notify.socket")
+    manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+    manager.bind(path)
+    manager.settimeout(60)
+    broker = Broker("notify", environment={"NOTIFY_SOCKET": path}).start()
+    try:
+        assert manager.recv(4096) == b"READY=1\nSTATUS=Serving"
+        broker.client().api_versions()  # and it is true
+        broker.stop()
+        assert manager.recv(4096) == b"STOPPING=1"
+    finally:
+        broker.kill()
+
+
+def ask(address, path):
+    connection = http.client.HTTPConnection(address, timeout=60)
+    connection.request("GET", path)
+    answer = connection.getresponse()
+    return answer.status, answer.read().decode()
+
+
+def a_recovery_says_how_far_it_is_and_clients_wait():
+    path = os.path.join(TMP, "recovery.socket")
+    manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+    manager.bind(path)
+    manager.settimeout(60)
+    broker = FaultyBroker("recovery").start()
+    port = broker.port
+    assert broker.client().create_topic("t", 3)[0] == 0
+    for partition in range(3):
+        assert broker.client().produce("t", batch([b"x" * 100000]), partition) == (0, 0)
+    broker.kill()
+    broker.environment["NOTIFY_SOCKET"] = path
+    broker.fail("open", "/t-1/", "HOLD")  # as a slow disk would
+    starting = threading.Thread(target=broker.start, args=(port,))
+    starting.start()
+    try:
+        line = wait_for(lambda: re.search(r"log.loading partitions_done=2 partitions_left=1 bytes_verified=(\d+) bytes_left=(\d+)",
+                                          broker.text()), "progress", 60)
+        assert int(line[1]) > 2 * 100000 and int(line[2]) > 100000, line[0]
+        client = Client(port, 60)
+        client.send(18, 0, b"")  # answered in its time
+        address = re.findall(r"http.listening address=(\S+)", broker.text())[-1]
+        assert ask(address, "/health/live") == (200, "ok\n")
+        assert ask(address, "/health/ready") == (503, "recovering, 66 %\n")
+        assert ask(address, "/metrics")[0] == 503
+        assert re.match(rb"STATUS=Opening the logs: \d of 3 partitions; 0 of 0 MB verified$", manager.recv(4096))
+    finally:
+        broker.work()
+        starting.join()
+    client.receive()
+    assert ask(address, "/health/ready") == (200, "ok\n")
+    while not (told := manager.recv(4096)).startswith(b"READY=1"):
+        assert told.startswith(b"STATUS=Opening"), told
+    assert client.fetch("t", 0, 1)[0] == 0
+    broker.stop()
+
+
+def write(path, **options):
+    with open(path, "w") as f:
+        f.writelines("%s=%s\n" % (key.replace("_", "."), value) for key, value in options.items())
+
+
+def sighup_takes_over_what_may_change():
+    path = os.path.join(TMP, "reload.properties")
+    broker = Broker("reload", wrapper=[])
+    command = broker.command
+    broker.command = lambda port=0: command(port) + ["-c", path]
+    write(path, message_max_bytes=1000)
+    broker.start()
+    try:
+        client = broker.client()
+        assert client.create_topic("small")[0] == 0
+        large = batch([b"x" * 2000])
+        assert client.produce("small", large)[0] == 10
+        write(path, message_max_bytes="many")  # one wrong value: nothing changes
+        broker.process.send_signal(signal.SIGHUP)
+        wait_for(lambda: "daemon.reload.refused" in broker.text(), "the refusal")
+        assert "message.max.bytes=many" in broker.text()
+        assert client.produce("small", large)[0] == 10
+        write(path, message_max_bytes=5000, penstock_logger_format="json", penstock_logger_level="debug")
+        broker.process.send_signal(signal.SIGHUP)
+        wait_for(lambda: '"daemon.reloaded"' in broker.text(), "the reload")
+        wait_for(lambda: client.produce("small", large) == (0, 0), "the new message.max.bytes")
+        broker.stop()
+        lines = [json.loads(line) for line in broker.text().splitlines() if line.startswith("{")]
+        assert [line["event"] for line in lines][0] == "daemon.reloaded", lines
+        assert lines[-1]["event"] == "daemon.stopped" and lines[-1]["clean"] is True, lines
+        assert all(line["level"] in ("error", "warn", "info", "debug") and line["time"].endswith("Z") for line in lines)
+    finally:
+        broker.kill()
+
+
+def checked(*arguments):
+    return subprocess.run([DAEMON, "--check-config", *arguments], capture_output=True, text=True, timeout=60)
+
+
+def the_check_refuses_what_the_start_refuses():
+    path = os.path.join(TMP, "check")
+    for setting in ("listeners=127.0.0.1:0", "listeners=SASL_SSL://127.0.0.1:0", "penstock.http.listener=ftp://127.0.0.1:1",
+                    "listener.security.protocol.map=PLAINTEXT:SSL", "group.consumer.heartbeat.interval.ms=50000",
+                    "log.dirs=%s,%s" % (path, path), "super.users=me", "alter.config.policy.class.name=org.example.Policy",
+                    "ssl.key.password=${env:PENSTOCK_NONE}"):
+        both = ["--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "log.dirs=" + path, "--set", setting]
+        start = subprocess.run([DAEMON, *both], capture_output=True, text=True, timeout=60)
+        check = checked(*both)
+        assert start.returncode != 0 and check.returncode == 2 and check.stdout == "", (setting, start, check)
+        assert check.stderr.startswith("error: ") and check.stderr in start.stderr, (setting, start, check)
+    assert not os.path.exists(path)
+
+
+def the_unit_keeps_its_data_where_the_file_says():
+    with open(os.path.join(ROOT, "conf/penstock.service")) as f:
+        unit = f.read()
+    assert "\nStateDirectory=penstock\n" in unit and "\nEnvironment=XDG_DATA_HOME=/var/lib\n" in unit, unit
+    command = re.search(r"^ExecStart=(.*)$", unit, re.M)[1].replace("@PREFIX@/sbin", BUILD).replace("@SYSCONFDIR@", TMP)
+    folder = os.path.join(TMP, "penstock")
+    os.makedirs(folder, exist_ok=True)
+    chosen = os.path.join(folder, "chosen")
+    write(os.path.join(folder, "penstock.properties"), listeners="PLAINTEXT://127.0.0.1:0", log_dirs=chosen)
+    broker = Broker("unit", environment={"XDG_DATA_HOME": TMP})
+    broker.command = lambda port=0: command.split()
+    broker.start().stop()
+    assert os.path.exists(os.path.join(chosen, "meta.properties")), broker.text()
+    if os.geteuid() != 0:  # root's data are in /var/lib/penstock anyway
+        write(os.path.join(folder, "penstock.properties"), listeners="PLAINTEXT://127.0.0.1:0")
+        broker.start().stop()
+        assert os.path.exists(os.path.join(folder, "meta.properties")), broker.text()
+
+
+def a_line_of_the_file_that_does_not_count_is_told():
+    path = os.path.join(TMP, "hidden.properties")
+    write(path, log_dirs="/one", node_id=4, broker_id=5)
+    result = checked("-c", path, "--set", "log.dirs=/two", "--set", "node.id=4")
+    assert result.returncode == 0, result
+    assert result.stderr == ("warning: %s:3: broker.id is without effect beside node.id\n"
+                             "warning: --set: log.dirs=/two counts, not the file's /one\n" % path), result.stderr
+
+
+def output_that_cannot_be_written_is_a_failure():
+    for option in ("--help", "--version", "--sample-config", "--check-config"):
+        with open("/dev/full", "w") as full:
+            result = subprocess.run([DAEMON, option], stdout=full, stderr=subprocess.PIPE, text=True, timeout=60)
+        assert result.returncode == 1 and "No space left on device" in result.stderr, (option, result)
+
+
+def help_has_examples_and_every_exit_status():
+    text = subprocess.run([DAEMON, "--help"], check=True, capture_output=True, text=True).stdout
+    assert "Examples:" in text and "Exit status: 0" in text
+    assert subprocess.run([DAEMON, "--nonsense"], capture_output=True).returncode == 2
+    broken = subprocess.run([DAEMON, "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "log.dirs=/proc/penstock",
+                             "--set", "penstock.http.listener="], capture_output=True, text=True)
+    assert broken.returncode == 1, broken.stderr
+    assert [line.split(":")[0] for line in broken.stderr.splitlines()] == ["error", "penstockd"], broken.stderr
+    assert "/proc/penstock" in broken.stderr, broken.stderr
+    broken = subprocess.run([DAEMON, "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "log.dirs=" + DAEMON],
+                            capture_output=True, text=True)
+    assert broken.returncode == 1 and DAEMON + ": a file, not a directory" in broken.stderr, broken.stderr
+
+
+run(readiness_is_told_to_the_service_manager, a_recovery_says_how_far_it_is_and_clients_wait, sighup_takes_over_what_may_change,
+    the_check_refuses_what_the_start_refuses, the_unit_keeps_its_data_where_the_file_says,
+    a_line_of_the_file_that_does_not_count_is_told, output_that_cannot_be_written_is_a_failure,
+    help_has_examples_and_every_exit_status)

@@ -1,0 +1,226 @@
+"""Clients that log in with a bearer token: keys from a server of ours, which change, and go away."""
+import base64, http.server, json, pathlib, ssl, threading
+from messages import ask
+from penstock import *
+
+VECTORS = pathlib.Path(ROOT) / "tests/vectors/security"
+PACKAGE = "org.apache.kafka.common.security.oauthbearer."
+MODULE = PACKAGE + "OAuthBearerLoginModule required "
+KEYS = json.loads((VECTORS / "oauth-jwks.json").read_text())["keys"]
+TOKENS = {}
+for line in (VECTORS / "oauth-signed.jsonl").read_text().splitlines():
+    row = json.loads(line)
+    TOKENS[row["why"]] = row["token"]
+
+
+class KeyServer(http.server.BaseHTTPRequestHandler):
+    keys = KEYS[:1]
+    asked = []
+    redirects = {"/a/first": "second", "/a/second": "/keys?all", "/loop": "/loop"}
+
+    def do_GET(self):
+        if self.path in self.redirects:
+            self.send_response(302)
+            self.send_header("Location", self.redirects[self.path])
+            self.end_headers()
+            return
+        self.asked.append(self.path)
+        text = json.dumps({"keys": self.keys}).encode()
+        self.send_response(200 if self.path == "/keys?all" else 404)
+        self.send_header("Content-Length", str(len(text)))
+        self.end_headers()
+        self.wfile.write(text)
+
+    def log_message(self, *_):
+        pass
+
+
+def serve_keys(certificate=None):
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), KeyServer)
+    if certificate:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(certificate)
+        server.socket = context.wrap_socket(server.socket, server_side=True)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    return server
+
+
+def settings(url, jaas=MODULE, **more):
+    prefix = "listener.name.clients."
+    return ["listeners=ADMIN://127.0.0.1:0,CLIENTS://127.0.0.1:0",
+            "listener.security.protocol.map=ADMIN:PLAINTEXT,CLIENTS:SASL_PLAINTEXT", "inter.broker.listener.name=ADMIN",
+            prefix + "sasl.enabled.mechanisms=OAUTHBEARER",
+            prefix + "oauthbearer.sasl.jaas.config=" + jaas + ";",
+            prefix + "oauthbearer.sasl.server.callback.handler.class=" + PACKAGE + "OAuthBearerValidatorCallbackHandler",
+            prefix + "oauthbearer.sasl.oauthbearer.jwks.endpoint.url=" + url] + \
+        ["%s=%s" % (key.replace("_", "."), value) for key, value in more.items()]
+
+
+def log_in(token, to=None):
+    """The session's lifetime, or None when the token is refused."""
+    client = Client((to or broker).port_of("CLIENTS"))
+    assert ask(client, "SaslHandshake", 1, {"mechanism": "OAUTHBEARER"})["errorCode"] == 0
+    answer = ask(client, "SaslAuthenticate", 1, {"authBytes": b"n,,\1auth=Bearer " + token.encode() + b"\1\1"})
+    assert answer["errorCode"] == 0, answer
+    if answer["authBytes"] == b"":
+        assert ask(client, "Metadata", 9, {"topics": []})["clusterId"]
+        return answer["sessionLifetimeMs"]
+    assert answer["authBytes"] == b'{"status":"invalid_token"}'
+    answer = ask(client, "SaslAuthenticate", 1, {"authBytes": b"\1"})
+    assert (answer["errorCode"], answer["errorMessage"]) == (58, '{"status":"invalid_token"}')
+    return None
+
+
+def signed_tokens_let_their_users_in():
+    lifetime = log_in(TOKENS["RS256"])
+    assert abs(lifetime - (4102444800000 - time.time() * 1000)) < 60000, lifetime
+    assert log_in(TOKENS["PS512"])
+    for why in ("signed by another key", "alg none", "expired", "HMAC with the public key as secret"):
+        assert log_in(TOKENS[why]) is None, why
+
+
+def a_new_key_is_fetched_when_a_token_names_it():
+    assert log_in(TOKENS["ES256"]) is None
+    wait_for(lambda: len(KeyServer.asked) == 2, "a second question for the keys")
+    assert log_in(TOKENS["ES256"]) is None
+    KeyServer.keys = KEYS
+    assert log_in(TOKENS["ES384"]) is None, "another name is asked for again"
+    wait_for(lambda: log_in(TOKENS["ES384"]), "the new key")
+    assert log_in(TOKENS["ES256"])
+    assert len(KeyServer.asked) == 3, KeyServer.asked
+
+
+def keys_outlive_their_server():
+    server.shutdown()
+    server.server_close()
+    assert log_in(TOKENS["unknown kid"]) is None
+    wait_for(lambda: "jwks.failed" in broker.text(), "a line about the failure")
+    assert log_in(TOKENS["RS256"])
+
+
+def a_start_needs_keys():
+    for url, why in ((url_of(server), "cannot connect"), ("http://127.0.0.1:%d/other" % other.server_port, "status 404"),
+                     ("http://127.0.0.1:%d/loop" % other.server_port, "too many redirects")):
+        refused = Broker("refused", settings(url))
+        try:
+            refused.start()
+        except AssertionError:
+            pass
+        assert "jwks.endpoint.url=%s: " % url in refused.text() and why in refused.text(), refused.text()
+        assert not refused.is_alive()
+
+
+def a_server_must_show_a_certificate_that_is_trusted():
+    key, certificate, both = (os.path.join(TMP, name) for name in ("key.pem", "certificate.pem", "both.pem"))
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", "/CN=keys",
+                    "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate], check=True,
+                   stderr=subprocess.DEVNULL)
+    pathlib.Path(both).write_bytes(pathlib.Path(key).read_bytes() + pathlib.Path(certificate).read_bytes())
+    secure = serve_keys(both)
+    url = url_of(secure).replace("http:", "https:")
+    strict = Broker("strict", settings(url))
+    try:
+        strict.start()
+    except AssertionError:
+        pass
+    assert "certificate" in strict.text(), strict.text()
+    trusting = Broker("trusting", settings(url, MODULE + 'ssl.truststore.type="PEM" ssl.truststore.location="%s"' % certificate))
+    trusting.start()
+    trusting.stop()
+    KeyServer.redirects["/down"] = url_of(other)
+    downgraded = Broker("downgraded", settings(url.replace("/keys?all", "/down"), MODULE + 'ssl.truststore.location="%s"' % certificate))
+    try:
+        downgraded.start()
+    except AssertionError:
+        pass
+    assert "no https URL" in downgraded.text() and not downgraded.is_alive(), downgraded.text()
+
+
+def a_key_that_leaves_the_file_is_refused():
+    path = pathlib.Path(TMP, "keys.json")
+    path.write_text(json.dumps({"keys": KEYS[:1]}))
+    reader = Broker("file", settings(path.as_uri())).start()
+    assert log_in(TOKENS["RS256"], reader) and not log_in(TOKENS["ES256"], reader)
+    path.write_text(json.dumps({"keys": [key for key in KEYS if key["kty"] == "EC"]}))
+    wait_for(lambda: log_in(TOKENS["ES256"], reader), "the new key")
+    assert not log_in(TOKENS["RS256"], reader)
+    path.unlink()
+    wait_for(lambda: not log_in(TOKENS["ES256"], reader), "a refusal without the file")
+    path.write_text(json.dumps({"keys": KEYS}))
+    wait_for(lambda: log_in(TOKENS["RS256"], reader), "the repaired file")
+    reader.stop()
+
+
+def an_empty_set_behind_redirects_withdraws_every_key():
+    url = "http://me:s3cret@127.0.0.1:%d/a/first" % other.server_port
+    reader = Broker("empty", settings(url, sasl_oauthbearer_jwks_endpoint_refresh_ms=100)).start()
+    assert log_in(TOKENS["RS256"], reader)
+    KeyServer.keys = []
+    wait_for(lambda: not log_in(TOKENS["RS256"], reader), "a refusal of the withdrawn key")
+    reader.stop()
+    assert "s3cret" not in reader.text()
+
+
+def encode(value):
+    raw = value if isinstance(value, bytes) else json.dumps(value).encode()
+    return base64.urlsafe_b64encode(raw).rstrip(b"=").decode()
+
+
+class Signer:
+    """An EdDSA key whose JWK uses standard base64 with padding, as some providers publish it."""
+
+    def __init__(self, name, curve="Ed25519", **more):
+        self.name, self.path = name, os.path.join(TMP, name + ".key")
+        subprocess.run(["openssl", "genpkey", "-algorithm", curve, "-out", self.path], check=True)
+        public = subprocess.check_output(["openssl", "pkey", "-in", self.path, "-pubout", "-outform", "DER"])[12:]
+        self.jwk = dict(kty="OKP", crv=curve, kid=name, x=base64.b64encode(public).decode(), **more)
+
+    def token(self, raw=None, **changes):
+        claims = dict({"sub": "alice", "iat": 1, "exp": 4102444800, "aud": "kafka", "iss": "us"}, **changes)
+        text = pathlib.Path(TMP, "signed")
+        text.write_text(encode({"alg": "EdDSA", "kid": self.name}) + "." + encode(raw or claims))
+        signature = subprocess.check_output(["openssl", "pkeyutl", "-sign", "-rawin", "-inkey", self.path, "-in", text])
+        return text.read_text() + "." + encode(signature)
+
+
+def the_log_says_why_a_token_is_refused():
+    good, long = Signer("good", key_ops=["verify"]), Signer("long", "Ed448")
+    sealing = Signer("sealing", key_ops=["encrypt"])
+    path = pathlib.Path(TMP, "edwards.json")
+    path.write_text(json.dumps({"keys": [good.jwk, long.jwk, sealing.jwk]}))
+    reader = Broker("reasons", settings(path.as_uri(), sasl_oauthbearer_expected_audience="kafka",
+                                        sasl_oauthbearer_expected_issuer="us")).start()
+    assert log_in(good.token(), reader) and log_in(long.token(groups=["g%d" % i for i in range(5000)]), reader)
+    twice = b'{"sub":"alice","sub":"admin","iat":1,"exp":4102444800,"aud":"kafka","iss":"us"}'
+    for token, reason in ((good.token(exp=2), "the token expired"), (good.token(aud=["web"]), "audience is web"),
+                          (good.token(iss="them"), "issuer is them"), (sealing.token(), "(kid sealing) is not in the JWKS"),
+                          (good.token(twice), "repeated"), (good.token(nbf=4102444000), "not valid yet"),
+                          (good.token().rsplit(".", 1)[0] + ".AAAA", "signature is invalid"),
+                          (encode({"a": [{}] * 20000}) + ".e30.AAAA", "malformed: it must be a JWT")):
+        assert log_in(token, reader) is None, reason
+        wait_for(lambda reason=reason: reason in reader.text(), reason)
+    reader.stop()
+
+
+def refused_tokens_hold_no_memory():
+    """The clients never acknowledge the refusal, so their exchanges stay open."""
+    token = encode({"alg": "RS256", "kid": "rsa"}) + "." + encode(b'{"a":[' + b'"",' * 120000 + b'""]}') + ".AAAA"
+    before, clients = broker.rss_kb(), [Client(broker.port_of("CLIENTS")) for _ in range(40)]
+    for client in clients:
+        ask(client, "SaslHandshake", 1, {"mechanism": "OAUTHBEARER"})
+        assert ask(client, "SaslAuthenticate", 1, {"authBytes": b"n,,\1auth=Bearer " + token.encode() + b"\1\1"})["authBytes"]
+    assert is_sanitized() or broker.rss_kb() - before < len(clients) * 1024, broker.rss_kb() - before
+
+
+def url_of(a_server):
+    return "http://127.0.0.1:%d/keys?all" % a_server.server_port
+
+
+server = serve_keys()
+other = serve_keys()
+broker = Broker(settings=settings(url_of(server)))
+broker.start()
+run(signed_tokens_let_their_users_in, a_new_key_is_fetched_when_a_token_names_it, keys_outlive_their_server,
+    a_start_needs_keys, a_server_must_show_a_certificate_that_is_trusted, a_key_that_leaves_the_file_is_refused,
+    an_empty_set_behind_redirects_withdraws_every_key, the_log_says_why_a_token_is_refused, refused_tokens_hold_no_memory)
+broker.stop()

@@ -1,0 +1,139 @@
+#!/usr/bin/env python3
+"""Checks the layers of the source tree.
+
+A folder may include only its own headers and those of folders above it in LAYERS. The check also fails for a folder that
+LAYERS does not list, for a folder with too many modules, and for a folder of tests/unit that mirrors no source folder.
+`layers.py --table` prints the list as it appears in broker/ARCHITECTURE.md.
+"""
+import re
+import sys
+from collections import defaultdict
+from collections.abc import Iterator
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+MODULES_MAX = 25
+
+LAYERS = {
+    "common": "bytes, strings, containers, checksums, compression",
+    "common/meter": "rates, durations, histograms",
+    "common/text": "text formats: JSON, properties, regular expressions, Prometheus",
+    "common/os": "the operating system: clock, files, sockets, threads, logging",
+    "common/auth": "TLS, key stores, JAAS, SCRAM",
+    "common/http": "an HTTP client, for OAuth tokens and keys",
+    "protocol": "Kafka's messages and record batches; the rules of lag, resets and health",
+    "protocol/link": "connections to brokers, for the library and the daemon",
+    "broker/net": "sockets, event loops, frames",
+    "broker/log/files": "one file format each",
+    "broker/log": "one log: append, read, flush, recover, truncate",
+    "broker/log/compaction": "compacts one log",
+    "broker/log/manager": "all logs and log directories",
+    "broker/options": "parses the daemon's settings",
+    "broker/security": "principals, certificates, the audit log",
+    "broker/peers": "connections to other nodes",
+    "broker/metadata/image": "the cluster's metadata and its records",
+    "broker/metadata": "changes the metadata: locally, or through the controllers",
+    "broker/security/sasl": "authentication",
+    "broker/security/acl": "authorization",
+    "broker/quota": "client quotas",
+    "broker/partition": "a served partition: leadership, ISR, high watermark",
+    "broker/replication": "fetches from leaders, reports ISR changes, repairs replicas",
+    "broker/coordinator": "state machines on internal topics, for groups and transactions",
+    "broker/group/core": "a group and its offsets",
+    "broker/group/classic": "the classic group protocol",
+    "broker/group/consumer": "the consumer group protocol (KIP-848)",
+    "broker/group": "the group coordinator, which chooses the protocol",
+    "broker/txn": "the transaction coordinator",
+    "broker/reconfig": "validates settings and applies them at run time",
+    "broker/request": "one request's life: session, authorization, errors, forwarding",
+    "broker/api/data": "Produce, Fetch and other requests about records",
+    "broker/api/group": "requests about groups",
+    "broker/api/txn": "requests about transactions",
+    "broker/api/admin": "administrative requests",
+    "broker/api": "dispatch, SASL, Metadata",
+    "broker/server": "the running parts: socket server, replica manager, health",
+    "broker/http": "the HTTP server",
+    "broker/admin/stats": "figures about topics, groups and disks",
+    "broker/admin/search": "finds records",
+    "broker/admin/metrics": "`/metrics`",
+    "broker/admin/console": "the web console",
+    "broker/admin/rest": "the JSON API",
+    "broker/admin": "HTTP routes, health checks",
+    "broker": "starts and stops the daemon",
+    "client/include/penstock": "the library's public header",
+    "client/oauth": "fetches OAuth tokens",
+    "client/core": "the library's settings, cluster metadata and requests",
+    "client/assignor": "partition assignment strategies",
+    "client/admin": "the library's administrative calls",
+    "client/producer": "the producer and its transactions",
+    "client/consumer": "the consumer and its group membership",
+    "client/cli/core": "the command line's flags, input and output",
+    "client/cli/offline": "commands that work on data directories",
+    "client/cli": "the other commands",
+}
+
+# Folders that are above in LAYERS and still out of reach: (these files, may not include these, why).
+FORBIDDEN = [
+    (r"common/", r"msg/", "common knows no Kafka messages"),
+    (r"broker/net/", r"(protocol|msg)/", "net knows frames, not requests"),
+    (r"broker/log/", r"(msg|broker/net)/|protocol/(api|message|frame)\.h", "a log knows batches, not requests"),
+    (r"broker/(peers|metadata|security|quota|coordinator|group|txn)/", r"broker/net/", "only the request path knows connections"),
+    (r"broker/txn/", r"broker/group/", "transactions reach groups through markers"),
+    (r"client/(?!cli/)", r"broker/", "the library contains nothing of the daemon"),
+    (r"client/cli/", r"broker/(net|partition|coordinator|group|txn|request|api|server|http|admin)/", "the command line runs no broker"),
+]
+
+# Folders of tests/unit that test several layers at once.
+UNIT_EXTRAS = {"sim"}
+
+INCLUDE = re.compile(r'^#include "([^"]+)"', re.M)
+RANK = {folder: rank for rank, folder in enumerate(LAYERS)}
+
+
+def sources(*folders: str) -> list[Path]:
+    return sorted(path.relative_to(ROOT) for folder in folders for path in (ROOT / folder).rglob("*.[ch]"))
+
+
+def check_includes(path: Path) -> Iterator[str]:
+    for header in INCLUDE.findall((ROOT / path).read_text(encoding="utf-8")):
+        used = str(Path(header).parent)
+        if header.startswith("tests/") or RANK.get(used, -1) > RANK[str(path.parent)]:
+            yield f"{path} includes {header}, which is in a later layer"
+        for files, headers, why in FORBIDDEN:
+            if re.match(files, str(path)) and re.match(headers, header):
+                yield f"{path} includes {header}, but {why}"
+
+
+def table() -> str:
+    return "| Folder | Job |\n|---|---|\n" + "".join(f"| `{folder}` | {job} |\n" for folder, job in LAYERS.items())
+
+
+def problems() -> Iterator[str]:
+    modules: dict[str, set[str]] = defaultdict(set)
+    for path in sources("common", "protocol", "broker", "client"):
+        modules[str(path.parent)].add(path.stem.removesuffix("_internal"))
+        if str(path.parent) in LAYERS:
+            yield from check_includes(path)
+    for folder, names in modules.items():
+        if folder not in LAYERS:
+            yield f"{folder} is an unknown folder: add it to LAYERS, after the folders that it uses"
+        if len(names) > MODULES_MAX:
+            yield f"{folder} has {len(names)} modules, more than {MODULES_MAX}: split it"
+    for folder in sorted(LAYERS.keys() - modules.keys()):
+        yield f"{folder} has no sources: remove it from LAYERS"
+    for folder in sorted({str(path.parent.relative_to("tests/unit")) for path in sources("tests/unit")} - LAYERS.keys() - UNIT_EXTRAS):
+        yield f"tests/unit/{folder} mirrors no source folder"
+
+
+def main() -> int:
+    if sys.argv[1:] == ["--table"]:
+        print(table(), end="")
+        return 0
+    found = list(problems())
+    for problem in found:
+        print(problem, "(see tests/lint/layers.py)")
+    return 1 if found else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,492 @@
+/* Members of a classic group at work: assignments, heartbeats, commits, leaving, coming back. */
+#include "broker/group/classic/classic.h"
+#include "broker/group/core/offset_requests.h"
+#include "broker/group/group_requests.h"
+#include "protocol/error_codes.h"
+#include "tests/support/group_members.h"
+
+#include "msg/offset_commit.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+static struct group_fixture fixture;
+
+/* ---- SyncGroup ---- */
+
+static void followers_wait_for_the_leaders_assignment(void **state)
+{
+    struct asked *joining[2];
+    struct asked *waiting;
+    struct member members[2];
+    char assignments[256];
+    char id[96];
+
+    (void)state;
+    for (int i = 0; i < 2; i++)
+        joining[i] = join_with_id(&fixture, (struct joining){0}, id);
+    group_fixture_wait(&fixture, 6000);
+    for (int i = 0; i < 2; i++)
+        members[i] = joined(joining[i]);
+    waiting = sync_group(&fixture, "g", &members[1], NULL);
+    assert_false(waiting->sent);
+    snprintf(assignments, sizeof assignments, "%s=mine nobody=lost", members[0].id);
+    assert_string_equal(synced(sync_group(&fixture, "g", &members[0], assignments)), "mine");
+    assert_string_equal(synced(waiting), ""); /* the leader forgot it */
+    assert_string_equal(group_state(&fixture, "g"), "Stable");
+    assert_string_equal(synced(sync_group(&fixture, "g", &members[0], "x=y")),
+                        "mine"); /* too late to change */
+}
+
+static void a_sync_must_fit_the_group(void **state)
+{
+    struct sync_group_request request = {.group_id = STR_LITERAL("g"), .generation_id = 1};
+    struct member members[2];
+    struct member other;
+    struct asked *asked;
+
+    (void)state;
+    stable_group(&fixture, members, 2);
+    other = members[1];
+    other.generation = 2;
+    assert_int_equal(sync_error(sync_group(&fixture, "g", &other, NULL)), KAFKA_ILLEGAL_GENERATION);
+    snprintf(other.id, sizeof other.id, "stranger");
+    assert_int_equal(sync_error(sync_group(&fixture, "g", &other, NULL)), KAFKA_UNKNOWN_MEMBER_ID);
+    assert_int_equal(sync_error(sync_group(&fixture, "nothing", &members[0], NULL)), KAFKA_UNKNOWN_MEMBER_ID);
+    assert_int_equal(sync_error(sync_group(&fixture, "", &members[0], NULL)), KAFKA_INVALID_GROUP_ID);
+    request.member_id = str_of(members[1].id);
+    assert_int_equal(sync_error(ask(&fixture, group_sync, &request, 5, &sync_group_response_schema)),
+                     KAFKA_INCONSISTENT_GROUP_PROTOCOL); /* it must say what it thinks */
+    request.protocol_name = STR_LITERAL("range");
+    request.protocol_type = STR_LITERAL("connect");
+    assert_int_equal(sync_error(ask(&fixture, group_sync, &request, 5, &sync_group_response_schema)),
+                     KAFKA_INCONSISTENT_GROUP_PROTOCOL);
+    request.protocol_type = STR_LITERAL("consumer");
+    request.protocol_name = STR_LITERAL("sticky");
+    assert_int_equal(sync_error(ask(&fixture, group_sync, &request, 5, &sync_group_response_schema)),
+                     KAFKA_INCONSISTENT_GROUP_PROTOCOL);
+    asked = join(&fixture, (struct joining){.member = members[0].id});
+    assert_int_equal(sync_error(sync_group(&fixture, "g", &members[1], NULL)), KAFKA_REBALANCE_IN_PROGRESS);
+    group_fixture_wait(&fixture, 60000);
+    assert_int_equal(join_error(asked), KAFKA_NONE);
+}
+
+static void a_member_that_never_syncs_is_removed_after_the_rebalance_timeout(void **state)
+{
+    struct member members[2];
+    struct asked *asked;
+
+    (void)state;
+    stable_group(&fixture, members, 2);
+    asked = join(&fixture, (struct joining){.member = members[0].id});
+    members[1] = joined(join(&fixture, (struct joining){.member = members[1].id}));
+    members[0] = joined(asked);
+    assert_string_equal(synced(sync_group(&fixture, "g", &members[0], NULL)), "");
+    for (int i = 0; i < 59; i++) {
+        group_fixture_wait(&fixture, 1000);
+        assert_int_equal(heartbeat(&fixture, "g", &members[0]), KAFKA_NONE);
+        assert_int_equal(heartbeat(&fixture, "g", &members[1]), KAFKA_NONE);
+    }
+    group_fixture_wait(&fixture, 1000);
+    assert_int_equal(heartbeat(&fixture, "g", &members[0]), KAFKA_REBALANCE_IN_PROGRESS);
+    assert_int_equal(heartbeat(&fixture, "g", &members[1]), KAFKA_UNKNOWN_MEMBER_ID);
+}
+
+static void a_join_while_the_leader_assigns_sends_everybody_back(void **state)
+{
+    struct member members[2];
+    struct asked *asked;
+    struct asked *waiting;
+    struct asked *third;
+    char id[96];
+
+    (void)state;
+    stable_group(&fixture, members, 2);
+    asked = join(&fixture, (struct joining){.member = members[0].id});
+    members[1] = joined(join(&fixture, (struct joining){.member = members[1].id}));
+    members[0] = joined(asked);
+    waiting = sync_group(&fixture, "g", &members[1], NULL);
+    third = join_with_id(&fixture, (struct joining){0}, id);
+    assert_int_equal(sync_error(waiting), KAFKA_REBALANCE_IN_PROGRESS);
+    group_fixture_wait(&fixture, 60000);
+    assert_int_equal(joined(third).generation, 3);
+}
+
+static void an_assignment_too_large_to_store_is_refused_and_the_group_goes_on(void **state)
+{
+    struct member members[1];
+    struct asked *asked;
+    char *assignment = malloc(1200000);
+
+    (void)state;
+    stable_group(&fixture, members, 1);
+    members[0] = joined(join(&fixture, (struct joining){.member = members[0].id}));
+    snprintf(assignment, 200, "%s=", members[0].id);
+    memset(assignment + strlen(assignment), 'x', 1100000);
+    assignment[1100000] = '\0';
+    assert_int_equal(sync_error(sync_group(&fixture, "g", &members[0], assignment)),
+                     KAFKA_UNKNOWN_SERVER_ERROR);
+    free(assignment);
+    assert_int_equal(heartbeat(&fixture, "g", &members[0]), KAFKA_REBALANCE_IN_PROGRESS);
+    asked = join(&fixture, (struct joining){.member = members[0].id});
+    members[0] = joined(asked);
+    assert_int_equal(members[0].generation, 3);
+    assert_string_equal(synced(sync_group(&fixture, "g", &members[0], NULL)), "");
+}
+
+static void an_assignment_that_cannot_be_written_is_told_to_nobody(void **state)
+{
+    struct member members[2];
+    struct member before[2];
+    struct asked *asked;
+    struct asked *waiting;
+
+    (void)state;
+    stable_group(&fixture, members, 2);
+    memcpy(before, members, sizeof before);
+    asked = join(&fixture, (struct joining){.member = members[0].id});
+    members[1] = joined(join(&fixture, (struct joining){.member = members[1].id}));
+    members[0] = joined(asked);
+    waiting = sync_group(&fixture, "g", &members[1], NULL);
+    fixture.write_error = KAFKA_NOT_COORDINATOR;
+    assert_int_equal(sync_error(sync_group(&fixture, "g", &members[0], NULL)), KAFKA_NOT_COORDINATOR);
+    assert_int_equal(sync_error(waiting), KAFKA_NOT_COORDINATOR);
+    fixture.write_error = KAFKA_NONE; /* the log says: generation 1, with its assignment */
+    assert_int_equal(heartbeat(&fixture, "g", &members[0]), KAFKA_ILLEGAL_GENERATION);
+    assert_string_equal(synced(sync_group(&fixture, "g", &before[1], NULL)), "1");
+}
+
+/* ---- sessions ---- */
+
+static void a_silent_member_is_removed_after_its_session_timeout(void **state)
+{
+    struct member members[2];
+
+    (void)state;
+    stable_group(&fixture, members, 2);
+    for (int i = 0; i < 3; i++) {
+        group_fixture_wait(&fixture, 9999);
+        assert_int_equal(heartbeat(&fixture, "g", &members[0]),
+                         i == 0 ? KAFKA_NONE : KAFKA_REBALANCE_IN_PROGRESS);
+    }
+    assert_int_equal(heartbeat(&fixture, "g", &members[1]), KAFKA_UNKNOWN_MEMBER_ID);
+    group_fixture_wait(&fixture, 10000);
+    assert_int_equal(heartbeat(&fixture, "g", &members[0]), KAFKA_UNKNOWN_MEMBER_ID);
+    assert_string_equal(group_state(&fixture, "g"), "Empty");
+}
+
+static void heartbeats_must_fit_the_group(void **state)
+{
+    struct member members[1];
+    struct member other;
+
+    (void)state;
+    stable_group(&fixture, members, 1);
+    other = members[0];
+    other.generation = 0;
+    assert_int_equal(heartbeat(&fixture, "g", &other), KAFKA_ILLEGAL_GENERATION);
+    assert_int_equal(heartbeat(&fixture, "", &other), KAFKA_INVALID_GROUP_ID);
+    assert_int_equal(heartbeat(&fixture, "nothing", &other), KAFKA_UNKNOWN_MEMBER_ID);
+}
+
+static void a_restarted_coordinator_knows_members_generation_and_assignment(void **state)
+{
+    struct member members[3];
+
+    (void)state;
+    stable_group(&fixture, members, 3);
+    group_fixture_restart(&fixture);
+    assert_string_equal(group_state(&fixture, "g"), "Stable");
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(heartbeat(&fixture, "g", &members[i]), KAFKA_NONE);
+        assert_int_equal(atoi(synced(sync_group(&fixture, "g", &members[i], NULL))), i);
+    }
+    group_fixture_wait(&fixture, 70000); /* nobody comes back */
+    assert_string_equal(group_state(&fixture, "g"), "Empty");
+    group_fixture_restart(&fixture);
+    assert_string_equal(group_state(&fixture, "g"), "Empty");
+    stable_group(&fixture, members, 1);
+    assert_in_range(members[0].generation, 3, 5); /* never one that was there before */
+}
+
+/* ---- commits of members ---- */
+
+static int16_t commit(const char *member, const char *instance, int32_t generation)
+{
+    struct offset_commit_request_partition partition = {
+        .committed_offset = 5, .committed_leader_epoch = -1, .committed_metadata = STR_LITERAL("")};
+    struct offset_commit_request_topic topic = {
+        .name = STR_LITERAL("t"), .partitions = &partition, .partitions_count = 1};
+    struct offset_commit_request request = {.group_id = STR_LITERAL("g"),
+                                            .generation_id_or_member_epoch = generation,
+                                            .member_id = str_of(member),
+                                            .group_instance_id = str_of(instance),
+                                            .retention_time_ms = -1,
+                                            .topics = &topic,
+                                            .topics_count = 1};
+    struct asked *asked = ask(&fixture, offset_commit, &request, 9, &offset_commit_response_schema);
+    const struct offset_commit_response *response = asked->response;
+    int16_t error = asked->error == KAFKA_NONE ? response->topics[0].partitions[0].error_code : asked->error;
+
+    asked_free(asked);
+    return error;
+}
+
+static void only_members_of_this_generation_commit(void **state)
+{
+    struct member members[2];
+    struct asked *asked;
+
+    (void)state;
+    stable_group(&fixture, members, 2);
+    assert_int_equal(commit(members[0].id, NULL, 1), KAFKA_NONE);
+    assert_int_equal(commit(members[0].id, NULL, 0), KAFKA_ILLEGAL_GENERATION);
+    assert_int_equal(commit(members[0].id, NULL, 2), KAFKA_ILLEGAL_GENERATION);
+    assert_int_equal(commit("stranger", NULL, 1), KAFKA_UNKNOWN_MEMBER_ID);
+    assert_int_equal(commit("", NULL, -1), KAFKA_UNKNOWN_MEMBER_ID);
+    assert_int_equal(commit(members[0].id, "i", 1), KAFKA_UNKNOWN_MEMBER_ID);
+    asked = join(&fixture, (struct joining){.member = members[0].id});
+    assert_int_equal(commit(members[1].id, NULL, 1), KAFKA_NONE); /* what it still has to commit */
+    members[1] = joined(join(&fixture, (struct joining){.member = members[1].id}));
+    members[0] = joined(asked);
+    assert_int_equal(commit(members[1].id, NULL, 2), KAFKA_REBALANCE_IN_PROGRESS);
+    assert_int_equal(commit(members[1].id, NULL, 1), KAFKA_ILLEGAL_GENERATION);
+}
+
+static void a_commit_is_a_sign_of_life(void **state)
+{
+    struct member members[1];
+
+    (void)state;
+    stable_group(&fixture, members, 1);
+    for (int i = 0; i < 5; i++) {
+        group_fixture_wait(&fixture, 9999);
+        assert_int_equal(commit(members[0].id, NULL, 1), KAFKA_NONE);
+    }
+}
+
+/* ---- static members ---- */
+
+static void static_members(struct member members[2])
+{
+    struct asked *asked[2];
+    char assignments[256];
+
+    asked[0] = join(&fixture, (struct joining){.instance = "one"});
+    asked[1] = join(&fixture, (struct joining){.instance = "two"});
+    group_fixture_wait(&fixture, 6000);
+    members[0] = joined(asked[0]);
+    members[1] = joined(asked[1]);
+    snprintf(assignments, sizeof assignments, "%s=1 %s=2", members[0].id, members[1].id);
+    assert_string_equal(synced(sync_group(&fixture, "g", &members[0], assignments)), "1");
+    assert_string_equal(synced(sync_group(&fixture, "g", &members[1], NULL)), "2");
+}
+
+static void a_static_member_comes_back_to_its_place(void **state)
+{
+    struct member members[2];
+    struct member back;
+
+    (void)state;
+    static_members(members);
+    back = joined(join(&fixture, (struct joining){.instance = "two"}));
+    assert_int_equal(back.generation, 1);
+    assert_string_not_equal(back.id, members[1].id);
+    assert_false(back.skip_assignment);
+    assert_string_equal(group_state(&fixture, "g"), "Stable");
+    group_fixture_restart(&fixture);
+    assert_string_equal(synced(sync_group(&fixture, "g", &back, NULL)), "2");
+    assert_int_equal(commit(members[1].id, "two", 1), KAFKA_FENCED_INSTANCE_ID);
+    assert_int_equal(heartbeat(&fixture, "g", &members[1]), KAFKA_UNKNOWN_MEMBER_ID);
+    assert_int_equal(join_error(join(&fixture, (struct joining){.member = members[1].id, .instance = "two"})),
+                     KAFKA_FENCED_INSTANCE_ID);
+    assert_int_equal(
+        join_error(join(&fixture, (struct joining){.member = members[1].id, .instance = "three"})),
+        KAFKA_UNKNOWN_MEMBER_ID);
+}
+
+static void a_static_leader_that_comes_back_need_not_assign(void **state)
+{
+    struct member members[2];
+    struct member back;
+
+    (void)state;
+    static_members(members);
+    back = joined(join(&fixture, (struct joining){.instance = "one"}));
+    assert_true(back.skip_assignment);
+    assert_string_equal(back.leader, back.id);
+    assert_int_equal(back.member_count, 2);
+    members[0] = joined(join(&fixture, (struct joining){.instance = "one", .version = 8}));
+    assert_string_equal(members[0].leader, back.id); /* an old client must not think it leads */
+    assert_int_equal(members[0].member_count, 0);
+    assert_string_equal(synced(sync_group(&fixture, "g", &members[0], NULL)), "1");
+}
+
+static void a_static_member_that_changes_the_assignor_causes_a_rebalance(void **state)
+{
+    struct member members[2];
+    struct asked *asked[2];
+
+    (void)state;
+    asked[0] = join(&fixture, (struct joining){.instance = "one", .offers = "a=1 b=1"});
+    asked[1] = join(&fixture, (struct joining){.instance = "two", .offers = "a=1 b=1"});
+    group_fixture_wait(&fixture, 6000);
+    members[0] = joined(asked[0]);
+    members[1] = joined(asked[1]);
+    asked[0] = sync_group(&fixture, "g", &members[1], NULL);
+    assert_int_equal(sync_error(sync_group(&fixture, "g", &members[0], NULL)), KAFKA_NONE);
+    assert_int_equal(sync_error(asked[0]), KAFKA_NONE);
+    asked[1] = join(&fixture, (struct joining){.instance = "two", .offers = "b=1"});
+    assert_false(asked[1]->sent);
+    assert_int_equal(heartbeat(&fixture, "g", &members[0]), KAFKA_REBALANCE_IN_PROGRESS);
+    asked[0] =
+        join(&fixture, (struct joining){.member = members[0].id, .instance = "one", .offers = "a=1 b=1"});
+    assert_int_equal(joined(asked[0]).generation, 2);
+    assert_int_equal(joined(asked[1]).generation, 2);
+}
+
+static void a_static_member_back_while_the_leader_assigns_causes_a_rebalance(void **state)
+{
+    struct member members[2];
+    struct asked *asked[2];
+
+    (void)state;
+    static_members(members);
+    asked[0] = join(&fixture, (struct joining){.member = members[0].id, .instance = "one"});
+    asked[1] = join(&fixture, (struct joining){.member = members[1].id, .instance = "two"});
+    members[0] = joined(asked[0]);
+    members[1] = joined(asked[1]);
+    asked[0] = sync_group(&fixture, "g", &members[1], NULL);
+    asked[1] = join(&fixture, (struct joining){.instance = "two"});
+    assert_int_equal(sync_error(asked[0]), KAFKA_FENCED_INSTANCE_ID);
+    assert_int_equal(sync_error(sync_group(&fixture, "g", &members[0], NULL)), KAFKA_REBALANCE_IN_PROGRESS);
+    asked[0] = join(&fixture, (struct joining){.member = members[0].id, .instance = "one"});
+    assert_int_equal(joined(asked[0]).generation, 3);
+    assert_int_equal(joined(asked[1]).generation, 3);
+}
+
+static void a_static_member_may_miss_a_rebalance(void **state)
+{
+    struct member members[2];
+    struct asked *asked;
+
+    (void)state;
+    static_members(members);
+    asked = join(&fixture,
+                 (struct joining){
+                     .member = members[0].id, .instance = "one", .rebalance_ms = 5000, .session_ms = 60000});
+    for (int i = 0; i < 60; i++) {
+        group_fixture_wait(&fixture, 1000);
+        if (!asked->sent)
+            assert_int_equal(heartbeat(&fixture, "g", &members[1]), KAFKA_REBALANCE_IN_PROGRESS);
+    }
+    assert_int_equal(joined(asked).member_count, 2);
+}
+
+/* ---- leaving ---- */
+
+static void a_member_that_leaves_is_missed_at_once(void **state)
+{
+    struct member members[2];
+
+    (void)state;
+    stable_group(&fixture, members, 2);
+    assert_int_equal(leave(&fixture, "g", "stranger", NULL), KAFKA_UNKNOWN_MEMBER_ID);
+    assert_int_equal(leave(&fixture, "nothing", "stranger", NULL), KAFKA_UNKNOWN_MEMBER_ID);
+    assert_int_equal(leave(&fixture, "", "stranger", NULL), KAFKA_INVALID_GROUP_ID);
+    assert_int_equal(leave(&fixture, "g", members[0].id, NULL), KAFKA_NONE);
+    assert_int_equal(heartbeat(&fixture, "g", &members[1]), KAFKA_REBALANCE_IN_PROGRESS);
+    assert_int_equal(leave(&fixture, "g", members[1].id, NULL), KAFKA_NONE);
+    assert_string_equal(group_state(&fixture, "g"), "Empty");
+}
+
+static void the_last_one_missing_completes_a_rebalance_by_leaving(void **state)
+{
+    struct member members[2];
+    struct asked *asked;
+
+    (void)state;
+    stable_group(&fixture, members, 2);
+    asked = join(&fixture, (struct joining){.member = members[0].id});
+    assert_false(asked->sent);
+    assert_int_equal(leave(&fixture, "g", members[1].id, NULL), KAFKA_NONE);
+    assert_int_equal(joined(asked).member_count, 1);
+}
+
+static void an_administrator_removes_static_members_by_instance(void **state)
+{
+    struct leave_group_request_member_identity identities[] = {
+        {.member_id = STR_LITERAL(""), .group_instance_id = STR_LITERAL("one")},
+        {.member_id = STR_LITERAL(""), .group_instance_id = STR_LITERAL("three")},
+        {.member_id = STR_LITERAL("not its id"), .group_instance_id = STR_LITERAL("two")},
+        {.member_id = STR_LITERAL("")}};
+    static const int16_t expected[] = {KAFKA_NONE, KAFKA_UNKNOWN_MEMBER_ID, KAFKA_FENCED_INSTANCE_ID,
+                                       KAFKA_UNKNOWN_MEMBER_ID};
+    struct leave_group_request request = {
+        .group_id = STR_LITERAL("g"), .members = identities, .members_count = 4};
+    const struct leave_group_response *response;
+    struct member members[2];
+    struct asked *asked;
+
+    (void)state;
+    static_members(members);
+    asked = ask(&fixture, group_leave, &request, 5, &leave_group_response_schema);
+    response = asked->response;
+    for (int i = 0; i < 4; i++)
+        assert_int_equal(response->members[i].error_code, expected[i]);
+    asked_free(asked);
+    assert_int_equal(heartbeat(&fixture, "g", &members[1]), KAFKA_REBALANCE_IN_PROGRESS);
+}
+
+static void without_enough_replicas_an_assignment_is_not_given_out(void **state)
+{
+    struct member members[2];
+    struct asked *asked;
+
+    (void)state;
+    stable_group(&fixture, members, 2);
+    fixture.lacks_replicas = true;
+    assert_int_equal(heartbeat(&fixture, "g", &members[0]), KAFKA_NONE);
+    asked = join(&fixture, (struct joining){.member = members[0].id}); /* the leader: a rebalance */
+    members[1] = joined(join(&fixture, (struct joining){.member = members[1].id}));
+    members[0] = joined(asked);
+    asked = sync_group(&fixture, "g", &members[1], NULL);
+    assert_int_equal(sync_error(sync_group(&fixture, "g", &members[0], "x=y")),
+                     KAFKA_COORDINATOR_NOT_AVAILABLE);
+    assert_int_equal(sync_error(asked), KAFKA_COORDINATOR_NOT_AVAILABLE);
+    assert_string_equal(group_state(&fixture, "g"), "PreparingRebalance");
+}
+
+int main(void)
+{
+#define TEST(name)                                                                                           \
+    cmocka_unit_test_prestate_setup_teardown(name, group_fixture_setup, group_fixture_teardown, &fixture)
+    const struct CMUnitTest tests[] = {
+        TEST(followers_wait_for_the_leaders_assignment),
+        TEST(without_enough_replicas_an_assignment_is_not_given_out),
+        TEST(a_sync_must_fit_the_group),
+        TEST(a_member_that_never_syncs_is_removed_after_the_rebalance_timeout),
+        TEST(a_join_while_the_leader_assigns_sends_everybody_back),
+        TEST(an_assignment_too_large_to_store_is_refused_and_the_group_goes_on),
+        TEST(an_assignment_that_cannot_be_written_is_told_to_nobody),
+        TEST(a_silent_member_is_removed_after_its_session_timeout),
+        TEST(heartbeats_must_fit_the_group),
+        TEST(a_restarted_coordinator_knows_members_generation_and_assignment),
+        TEST(only_members_of_this_generation_commit),
+        TEST(a_commit_is_a_sign_of_life),
+        TEST(a_static_member_comes_back_to_its_place),
+        TEST(a_static_leader_that_comes_back_need_not_assign),
+        TEST(a_static_member_that_changes_the_assignor_causes_a_rebalance),
+        TEST(a_static_member_back_while_the_leader_assigns_causes_a_rebalance),
+        TEST(a_static_member_may_miss_a_rebalance),
+        TEST(a_member_that_leaves_is_missed_at_once),
+        TEST(the_last_one_missing_completes_a_rebalance_by_leaving),
+        TEST(an_administrator_removes_static_members_by_instance),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

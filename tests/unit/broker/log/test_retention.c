@@ -1,0 +1,140 @@
+/* Which segments retention gives up. */
+#include "broker/log/files/log_dir.h"
+#include "broker/log/log_internal.h"
+#include "common/os/logger.h"
+#include "tests/support/log_fixture.h"
+
+#include <fcntl.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#define HOUR_MS INT64_C(3600000)
+
+/* A log of segments with one batch of one record each, as old as `ages_ms` says; returns the size of one. */
+static int64_t fill(struct log_fixture *fixture, const int64_t *ages_ms, unsigned count)
+{
+    struct batch_spec spec = {.count = 1, .value_bytes = 1000, .timestamp_ms = FIXTURE_NOW_MS};
+    uint32_t size;
+
+    free(batch_make(&spec, &size));
+    log_fixture_init(fixture);
+    fixture->config.segment_bytes = size;
+    fixture->config.timestamp_after_max_ms = INT64_MAX;
+    log_fixture_open(fixture, true, 0);
+    for (unsigned i = 0; i < count; i++) {
+        spec.timestamp_ms = FIXTURE_NOW_MS - ages_ms[i];
+        log_fixture_append(fixture, &spec);
+    }
+    workers_drain(fixture->workers); /* tests change the log behind the back of the jobs that seal segments */
+    return size;
+}
+
+static void set_limits(struct log_fixture *fixture, int64_t retention_ms, int64_t retention_bytes)
+{
+    fixture->config.retention_ms = retention_ms;
+    fixture->config.retention_bytes = retention_bytes;
+    log_set_config(fixture->log, &fixture->config);
+}
+
+static void what_goes_by_time_counts_toward_the_size(void **state)
+{
+    static const int64_t ages_ms[] = {3 * HOUR_MS, 3 * HOUR_MS, 0, 0, 0};
+    static const struct {
+        int64_t retention_ms;
+        int64_t segments; /* retention.bytes */
+        int64_t start;
+    } cases[] = {
+        {HOUR_MS, 4, 2},  {HOUR_MS, 3, 2}, {HOUR_MS, 2, 3}, {HOUR_MS, 0, 5},
+        {HOUR_MS, -1, 2}, {-1, 4, 1},      {-1, 1, 4},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct log_fixture fixture;
+        int64_t size = fill(&fixture, ages_ms, 5);
+        int64_t by_time;
+        struct log_dir *dir;
+        char *text;
+
+        assert_int_equal(log_dir_open(&posix_files, fixture.root, &dir, &text), PST_OK);
+        fixture.log->dir = dir;
+        set_limits(&fixture, cases[i].retention_ms, cases[i].segments < 0 ? -1 : cases[i].segments * size);
+        log_retain(fixture.log);
+        assert_int_equal(log_offsets(fixture.log).start, cases[i].start);
+        workers_drain(fixture.workers);
+        fixture.log->dir = NULL;
+        by_time = cases[i].retention_ms < 0 ? 0 : 2;
+        assert_int_equal(log_dir_deleted_bytes(dir, LOG_DELETED_BY_TIME), by_time * size);
+        assert_int_equal(log_dir_deleted_bytes(dir, LOG_DELETED_BY_SIZE), (cases[i].start - by_time) * size);
+        log_dir_close(dir);
+        assert_int_equal(log_retain(fixture.log), 0); /* once is enough */
+        log_fixture_free(&fixture);
+    }
+}
+
+static void a_part_of_a_segment_too_much_is_not_too_much(void **state)
+{
+    static const int64_t ages_ms[] = {3 * HOUR_MS, 0, 0};
+    struct log_fixture fixture;
+    int64_t size = fill(&fixture, ages_ms, 3);
+
+    (void)state;
+    set_limits(&fixture, HOUR_MS, size + 1);
+    assert_int_equal(log_retain(fixture.log), 1);
+    assert_int_equal(log_offsets(fixture.log).start, 1);
+    log_fixture_free(&fixture);
+}
+
+/* What the logger says of one round; the segment was written so long ago. */
+static void retain_and_listen(struct log_fixture *fixture, int64_t age_ms, char *to, size_t size)
+{
+    struct timespec written = {.tv_sec = (FIXTURE_NOW_MS - age_ms) / 1000};
+    ssize_t length;
+    int pipe_fds[2];
+
+    assert_int_equal(
+        utimensat(AT_FDCWD, fixture->log->segments[0]->path, (struct timespec[]){written, written}, 0), 0);
+    assert_int_equal(pipe2(pipe_fds, O_CLOEXEC | O_NONBLOCK), 0);
+    logger_set_fd(pipe_fds[1]);
+    assert_int_equal(log_retain(fixture->log), 0);
+    logger_set_fd(STDERR_FILENO);
+    length = read(pipe_fds[0], to, size - 1);
+    to[length < 0 ? 0 : length] = '\0';
+    close(pipe_fds[0]);
+    close(pipe_fds[1]);
+}
+
+static void records_stamped_in_the_future_stay_and_the_log_says_so(void **state)
+{
+    static const int64_t ages_ms[] = {-FIXTURE_NOW_MS}; /* as if the clock counted twice as fast */
+    struct log_fixture fixture;
+    char said[1000];
+
+    (void)state;
+    fill(&fixture, ages_ms, 1);
+    set_limits(&fixture, HOUR_MS, -1);
+    retain_and_listen(&fixture, HOUR_MS / 2, said, sizeof said);
+    assert_string_equal(said, ""); /* it would still be here */
+    retain_and_listen(&fixture, 2 * HOUR_MS, said, sizeof said);
+    assert_non_null(strstr(said, "log.retention.future"));
+    assert_non_null(strstr(said, fixture.log->segments[0]->path));
+    log_fixture_free(&fixture);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(what_goes_by_time_counts_toward_the_size),
+        cmocka_unit_test(records_stamped_in_the_future_stay_and_the_log_says_so),
+        cmocka_unit_test(a_part_of_a_segment_too_much_is_not_too_much),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

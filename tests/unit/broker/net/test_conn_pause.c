@@ -1,0 +1,510 @@
+/* Muted connections, those that end politely, and the limits before a login.  Frames say by their first byte
+ * what their owner does. */
+#include "broker/net/conn_internal.h"
+#include "broker/net/loop_internal.h"
+#include "common/bytes.h"
+#include "common/list.h"
+#include "common/os/clock.h"
+#include "common/os/logger.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <poll.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#define PATIENCE_MS     20000
+#define PAUSE_MS        40
+#define IDLE_MS         5000
+#define STALL_MS        2000
+#define FRAME_BYTES_MAX 1000000
+#define LOGIN_BYTES_MAX 1000
+#define LARGE_BYTES     600000u
+
+struct fixture {
+    struct manual_clock clock;
+    struct loop *loop;
+    struct frame_memory frame_memory;
+    struct conn_context context;
+    struct gate gate;
+    struct sockaddr_storage peer;
+    int client;
+    int server;
+    struct conn *conn; /* of the loop's thread */
+    _Atomic unsigned frames;
+    _Atomic unsigned closes;
+    _Atomic unsigned measured;
+};
+
+static struct fixture fixture;
+
+static void answer(struct response_slot *slot, const void *bytes, size_t length)
+{
+    struct buf buf;
+
+    buf_init(&buf, FRAME_BYTES_MAX);
+    buf_append(&buf, bytes, length);
+    conn_slot_send(slot, &buf, NULL, 0);
+    buf_free(&buf);
+}
+
+/* 'M': answers and mutes, 'X': answers and ends, 'F': accepts larger frames, 'T': measures, 'W': is answered
+ * never. */
+static enum frame_verdict on_frame(struct conn *conn, uint8_t *frame, size_t length)
+{
+    struct response_slot *slot = conn_slot_open(conn);
+
+    fixture.frames++;
+    if (frame[0] == 'W')
+        return FRAME_TAKEN;
+    answer(slot, frame, length < 100 ? length : 100);
+    if (frame[0] == 'M')
+        conn_mute(conn, frame[1]);
+    if (frame[0] == 'X')
+        conn_end(conn, frame[1], NULL);
+    if (frame[0] == 'F')
+        conn_set_frame_max(conn, 0);
+    if (frame[0] == 'T')
+        conn_measure(conn, frame[1] != 0);
+    return FRAME_TAKEN;
+}
+
+static void on_close(struct conn *conn)
+{
+    (void)conn;
+    fixture.conn = NULL;
+    fixture.closes++;
+}
+
+static void on_sent(struct conn *conn, int64_t taken_us)
+{
+    (void)conn;
+    assert_int_equal(taken_us, 0); /* the clock stands still */
+    fixture.measured++;
+}
+
+static const struct conn_owner owner = {.on_frame = on_frame, .on_close = on_close, .on_sent = on_sent};
+
+/* ---- the loop's thread ---- */
+
+struct step {
+    struct mail mail;
+    void (*run)(void);
+    _Atomic bool done;
+};
+
+static void run_step(struct mail *mail)
+{
+    struct step *step = CONTAINER_OF(mail, struct step, mail);
+
+    step->run();
+    step->done = true;
+}
+
+static void on_loop(void (*run)(void))
+{
+    struct step step = {.mail.deliver = run_step, .run = run};
+
+    loop_post(fixture.loop, &step.mail);
+    for (int ms = 0; !step.done; ms++) {
+        assert_true(ms < PATIENCE_MS);
+        poll(NULL, 0, 1);
+    }
+}
+
+static void nothing(void)
+{
+}
+
+/* All that was in the sockets before has been looked at. */
+static void let_turns_pass(void)
+{
+    for (int turns = 0; turns < 3; turns++)
+        on_loop(nothing);
+}
+
+static void open_conn(void)
+{
+    conn_open(fixture.loop, transport_plain(fixture.server), &fixture.peer, &fixture.context, NULL);
+    fixture.conn = CONTAINER_OF(fixture.loop->conns.previous, struct conn, lru_link);
+}
+
+static int setup(void **state)
+{
+    struct timeval patience = {PATIENCE_MS / 1000, 0};
+    int fds[2];
+
+    (void)state;
+    logger_set_level(LOGGER_ERROR);
+    memset(&fixture, 0, sizeof fixture);
+    manual_clock_init(&fixture.clock, 0);
+    manual_clock_advance_ms(&fixture.clock, 1000);
+    fixture.context = (struct conn_context){
+        .limits = {FRAME_BYTES_MAX, IDLE_MS, 64, 1000000, STALL_MS, &fixture.frame_memory},
+        .owner = &owner,
+        .gate = &fixture.gate,
+    };
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds), 0);
+    fixture.client = fds[0];
+    fixture.server = fds[1];
+    setsockopt(fixture.client, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+    assert_int_equal(evutil_make_socket_nonblocking(fixture.server), 0);
+    assert_int_equal(loop_new(0, &fixture.clock.clock, &fixture.loop), PST_OK);
+    assert_int_equal(loop_start(fixture.loop), PST_OK);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    loop_stop(fixture.loop);
+    loop_free(fixture.loop);
+    if (fixture.client >= 0)
+        close(fixture.client);
+    assert_int_equal(fixture.frame_memory.bytes_held, 0);
+    return 0;
+}
+
+/* ---- the client ---- */
+
+static void send_frame(const char *text, uint8_t argument)
+{
+    uint8_t frame[4 + 8] = {0};
+    size_t length = strlen(text) + 1;
+
+    store_be32(frame, (uint32_t)length);
+    memcpy(frame + 4, text, length);
+    frame[4 + 1] = argument;
+    assert_int_equal(send(fixture.client, frame, 4 + length, MSG_NOSIGNAL), 4 + length);
+}
+
+static void expect_answer(char first)
+{
+    uint8_t prefix[4];
+    uint8_t body[100];
+
+    assert_int_equal(recv(fixture.client, prefix, 4, MSG_WAITALL), 4);
+    assert_true(load_be32(prefix) <= sizeof body);
+    assert_int_equal(recv(fixture.client, body, load_be32(prefix), MSG_WAITALL), load_be32(prefix));
+    assert_int_equal(body[0], first);
+}
+
+static void expect_silence(void)
+{
+    uint8_t byte;
+
+    let_turns_pass();
+    assert_int_equal(recv(fixture.client, &byte, 1, MSG_DONTWAIT), -1);
+    assert_int_equal(errno, EAGAIN);
+}
+
+/* A reset would be an error. */
+static void expect_end(void)
+{
+    uint8_t byte;
+
+    assert_int_equal(recv(fixture.client, &byte, 1, 0), 0);
+}
+
+static void wait_for_close(void)
+{
+    for (int ms = 0; fixture.closes == 0; ms++) {
+        assert_true(ms < PATIENCE_MS);
+        poll(NULL, 0, 1);
+    }
+}
+
+/* ---- the tests ---- */
+
+static void a_muted_connection_answers_and_is_not_served_until_its_time_is_over(void **state)
+{
+    (void)state;
+    send_frame("M.", PAUSE_MS);
+    send_frame("E.", 0); /* received together with the first */
+    on_loop(open_conn);
+    expect_answer('M');
+    send_frame("E.", 0); /* stays in the socket */
+    expect_silence();
+    assert_int_equal(fixture.frames, 1);
+    manual_clock_advance_ms(&fixture.clock, PAUSE_MS);
+    expect_answer('E');
+    expect_answer('E');
+}
+
+static void mute_longer(void)
+{
+    conn_mute(fixture.conn, 2 * PAUSE_MS);
+    conn_mute(fixture.conn, 1);
+    conn_mute(fixture.conn, 0);
+}
+
+static void the_later_end_of_two_counts(void **state)
+{
+    (void)state;
+    on_loop(open_conn);
+    send_frame("M.", PAUSE_MS);
+    expect_answer('M');
+    on_loop(mute_longer);
+    send_frame("E.", 0);
+    manual_clock_advance_ms(&fixture.clock, PAUSE_MS);
+    poll(NULL, 0, 2 * PAUSE_MS); /* a timer that is due would have expired */
+    expect_silence();
+    manual_clock_advance_ms(&fixture.clock, PAUSE_MS);
+    expect_answer('E');
+}
+
+static void mute_for_ever(void)
+{
+    conn_mute(fixture.conn, INT64_MAX);
+}
+
+static void a_muted_connection_is_not_idle_and_ends_with_its_peer(void **state)
+{
+    (void)state;
+    on_loop(open_conn);
+    on_loop(mute_for_ever);
+    manual_clock_advance_ms(&fixture.clock, IDLE_MS + STALL_MS + 1000);
+    poll(NULL, 0, 1100); /* the check comes once a second */
+    let_turns_pass();
+    assert_int_equal(fixture.closes, 0);
+    close(fixture.client);
+    fixture.client = -1;
+    for (int ms = 0; fixture.closes == 0; ms += 10) {
+        assert_true(ms < PATIENCE_MS);
+        manual_clock_advance_ms(&fixture.clock, 1000);
+        poll(NULL, 0, 10);
+    }
+}
+
+static void what_a_peer_sent_before_it_left_is_served_when_the_time_is_over(void **state)
+{
+    (void)state;
+    on_loop(open_conn);
+    send_frame("M.", PAUSE_MS);
+    expect_answer('M');
+    send_frame("E.", 0);
+    close(fixture.client);
+    fixture.client = -1;
+    manual_clock_advance_ms(&fixture.clock, PAUSE_MS);
+    wait_for_close();
+    assert_int_equal(fixture.frames, 2);
+}
+
+static void a_muted_connection_leaves_the_memory_for_frames_to_others(void **state)
+{
+    static uint8_t body[LARGE_BYTES] = {'E'};
+    uint8_t prefix[4];
+
+    (void)state;
+    on_loop(open_conn);
+    store_be32(prefix, LARGE_BYTES);
+    assert_int_equal(send(fixture.client, prefix, 4, 0), 4);
+    assert_int_equal(send(fixture.client, body, 50000, 0), 50000);
+    let_turns_pass();
+    assert_int_equal(send(fixture.client, body, 50000, 0), 50000);
+    let_turns_pass();
+    assert_int_equal(fixture.frame_memory.large_frames, 1);
+    assert_int_equal(fixture.frame_memory.bytes_held, LARGE_BYTES + 4);
+    on_loop(mute_longer);
+    assert_int_equal(fixture.frame_memory.large_frames, 0);
+    assert_true(fixture.frame_memory.bytes_held < LARGE_BYTES);
+    manual_clock_advance_ms(&fixture.clock, 2 * PAUSE_MS);
+    for (size_t at = 100000; at < LARGE_BYTES;) {
+        ssize_t sent = send(fixture.client, body + at, LARGE_BYTES - at, 0);
+
+        assert_true(sent > 0);
+        at += (size_t)sent;
+    }
+    expect_answer('E');
+}
+
+static void an_ending_connection_answers_late_ignores_the_rest_and_closes(void **state)
+{
+    (void)state;
+    on_loop(open_conn);
+    send_frame("X.", PAUSE_MS);
+    send_frame("E.", 0);
+    expect_silence();
+    send_frame("E.", 0); /* unread it would make the kernel drop the answer */
+    expect_silence();
+    assert_int_equal(fixture.closes, 0);
+    manual_clock_advance_ms(&fixture.clock, PAUSE_MS);
+    expect_answer('X');
+    expect_end();
+    assert_int_equal(fixture.frames, 1);
+}
+
+static void what_is_not_answered_by_then_does_not_hold_up_the_end(void **state)
+{
+    (void)state;
+    on_loop(open_conn);
+    send_frame("E.", 0);
+    send_frame("W.", 0);
+    send_frame("X.", 0);
+    expect_answer('E');
+    expect_end();
+}
+
+static void frames_are_small_until_the_login(void **state)
+{
+    static uint8_t large[4 + LOGIN_BYTES_MAX + 1] = {0, 0, LOGIN_BYTES_MAX >> 8, (LOGIN_BYTES_MAX & 0xff) + 1,
+                                                     'E'};
+
+    (void)state;
+    fixture.context.limits.login_frame_bytes_max = LOGIN_BYTES_MAX;
+    fixture.context.limits.login_delay_ms = PAUSE_MS;
+    on_loop(open_conn);
+    send_frame("F.", 0);
+    expect_answer('F');
+    assert_int_equal(send(fixture.client, large, sizeof large, 0), sizeof large);
+    expect_answer('E');
+}
+
+static void a_larger_one_closes_after_the_delay(void **state)
+{
+    static const uint8_t starts[][4] = {{0, 0, 4, 0}, {0xff, 0xff, 0xff, 0xff}, {0x16, 3, 1, 0}};
+
+    fixture.context.limits.login_frame_bytes_max = LOGIN_BYTES_MAX;
+    fixture.context.limits.login_delay_ms = PAUSE_MS;
+    for (size_t i = 0; i < sizeof starts / sizeof starts[0]; i++) {
+        if (i > 0) {
+            teardown(state);
+            setup(state);
+            fixture.context.limits.login_frame_bytes_max = LOGIN_BYTES_MAX;
+            fixture.context.limits.login_delay_ms = PAUSE_MS;
+        }
+        logger_set_fd(-1);
+        on_loop(open_conn);
+        assert_int_equal(send(fixture.client, starts[i], 4, 0), 4);
+        expect_silence();
+        manual_clock_advance_ms(&fixture.clock, PAUSE_MS);
+        expect_end();
+        logger_set_fd(2);
+    }
+}
+
+static void sending_is_measured_for_who_asks(void **state)
+{
+    (void)state;
+    on_loop(open_conn);
+    send_frame("E.", 0);
+    expect_answer('E');
+    let_turns_pass();
+    assert_int_equal(fixture.measured, 0);
+    send_frame("T.", 1);
+    expect_answer('T');
+    let_turns_pass();
+    assert_int_equal(fixture.measured, 1);
+    send_frame("T.", 0);
+    expect_answer('T');
+    let_turns_pass();
+    assert_int_equal(fixture.measured, 1);
+}
+
+static struct conn_facts facts;
+
+static bool note_facts(struct conn *conn, void *arg)
+{
+    *(struct conn_facts *)arg = conn_facts(conn);
+    conn_close(conn, NULL);
+    return true;
+}
+
+static void visit_conns(void)
+{
+    loop_each_conn(fixture.loop, 0, note_facts, &facts);
+    loop_each_conn(fixture.loop, 0, note_facts, NULL); /* a closed one is none */
+}
+
+static void a_connection_tells_what_it_has_done(void **state)
+{
+    (void)state;
+    on_loop(open_conn);
+    manual_clock_advance_ms(&fixture.clock, 500);
+    send_frame("E.", 0);
+    expect_answer('E');
+    manual_clock_advance_ms(&fixture.clock, 300);
+    on_loop(visit_conns);
+    assert_true(facts.id > 0);
+    assert_int_equal(facts.age_ms, 800);
+    assert_int_equal(facts.idle_ms, 300);
+    assert_int_equal(facts.frames, 1);
+    assert_int_equal(facts.received_bytes, 4 + 3);
+    assert_int_equal(facts.sent_bytes, 4 + 3);
+    assert_int_equal(facts.waiting_bytes, 0);
+    assert_false(facts.inside);
+    expect_end();
+}
+
+static const char *host_text;
+
+static void note_host(void)
+{
+    host_text = conn_host(fixture.conn);
+}
+
+static void hosts_are_written_as_java_does(void **state)
+{
+    static const struct {
+        const char *address;
+        uint32_t scope;
+        const char *text;
+    } cases[] = {
+        {"2001:db8::a", 0, "2001:db8:0:0:0:0:0:a"},
+        {"::1", 0, "0:0:0:0:0:0:0:1"},
+        {"::ffff:10.1.2.3", 0, "10.1.2.3"},
+        {"fe80::1", 4294967295u, "fe80:0:0:0:0:0:0:1%4294967295"},
+        {"ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff", 4294967295u,
+         "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff%4294967295"},
+    };
+
+    for (size_t i = 0; i <= sizeof cases / sizeof cases[0]; i++) {
+        struct sockaddr_in6 *in6 = (struct sockaddr_in6 *)&fixture.peer;
+        struct sockaddr_in *in = (struct sockaddr_in *)&fixture.peer;
+        const char *expected = "192.0.2.255";
+
+        if (i == 0) {
+            in->sin_family = AF_INET;
+            assert_int_equal(inet_pton(AF_INET, expected, &in->sin_addr), 1);
+        } else {
+            in6->sin6_family = AF_INET6;
+            in6->sin6_scope_id = cases[i - 1].scope;
+            assert_int_equal(inet_pton(AF_INET6, cases[i - 1].address, &in6->sin6_addr), 1);
+            expected = cases[i - 1].text;
+        }
+        on_loop(open_conn);
+        on_loop(note_host);
+        assert_string_equal(host_text, expected);
+        teardown(state);
+        setup(state);
+    }
+}
+
+#define PAUSE_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        PAUSE_TEST(a_muted_connection_answers_and_is_not_served_until_its_time_is_over),
+        PAUSE_TEST(the_later_end_of_two_counts),
+        PAUSE_TEST(a_muted_connection_is_not_idle_and_ends_with_its_peer),
+        PAUSE_TEST(what_a_peer_sent_before_it_left_is_served_when_the_time_is_over),
+        PAUSE_TEST(a_muted_connection_leaves_the_memory_for_frames_to_others),
+        PAUSE_TEST(an_ending_connection_answers_late_ignores_the_rest_and_closes),
+        PAUSE_TEST(what_is_not_answered_by_then_does_not_hold_up_the_end),
+        PAUSE_TEST(frames_are_small_until_the_login),
+        PAUSE_TEST(a_larger_one_closes_after_the_delay),
+        PAUSE_TEST(sending_is_measured_for_who_asks),
+        PAUSE_TEST(a_connection_tells_what_it_has_done),
+        PAUSE_TEST(hosts_are_written_as_java_does),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

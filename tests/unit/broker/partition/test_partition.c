@@ -1,0 +1,736 @@
+/* Three replicas of a partition, with their real logs: what one leads the others take.
+ *
+ * Each has a node of its own; the test carries fetches and answers between them. */
+#include "broker/coordinator/marker.h"
+#include "broker/partition/isr_counts.h"
+#include "broker/partition/partition_internal.h"
+#include "common/os/delay_point.h"
+#include "common/os/logger.h"
+#include "protocol/error_codes.h"
+#include "tests/sim/dice.h"
+#include "tests/support/log_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#define REPLICAS  3
+#define LAG_MS    30000
+#define STEPS     3000
+#define SENT_MAX  STEPS
+#define READ_MAX  20000
+#define BYTES_MAX (1u << 20)
+
+static struct log_fixture logs[REPLICAS];
+static struct partition *partitions[REPLICAS];
+static struct partition_env envs[REPLICAS];
+static int32_t ids[REPLICAS] = {0, 1, 2};
+static struct metadata_partition assigned; /* the controller's last word */
+static unsigned wanted;                    /* proposals for the controller */
+
+static struct replica_broker all_live(void *arg, int32_t broker_id)
+{
+    (void)arg;
+    return (struct replica_broker){.epoch = broker_id};
+}
+
+static void isr_wanted(void *arg, struct partition *partition)
+{
+    (void)arg;
+    (void)partition;
+    wanted++;
+}
+
+static void hear(int node)
+{
+    partition_assign(partitions[node], &assigned, 2);
+}
+
+static void elect(int leader)
+{
+    assigned.leader = leader;
+    assigned.leader_epoch++;
+    assigned.partition_epoch++;
+}
+
+static int set_up(void **state)
+{
+    static const struct uuid topic_id = {.bytes = {1}};
+
+    (void)state;
+    wanted = 0;
+    assigned = (struct metadata_partition){
+        .leader = 0, .replica_count = REPLICAS, .isr_count = REPLICAS, .replicas = ids, .isr = ids};
+    for (int i = 0; i < REPLICAS; i++) {
+        log_fixture_init(&logs[i]);
+        logs[i].config.segment_bytes = 100000;
+        log_fixture_open(&logs[i], true, 0);
+        envs[i] =
+            (struct partition_env){.replicas = {.node_id = i, .lag_max_ms = LAG_MS, .find_broker = all_live},
+                                   .clock = &logs[0].clock.clock,
+                                   .isr_wanted = isr_wanted};
+        partitions[i] = partition_new(&envs[i], STR_LITERAL("t"), &topic_id, 0, logs[i].log);
+        assert_non_null(partitions[i]);
+        hear(i);
+    }
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    delay_point_hook = NULL;
+    for (int i = 0; i < REPLICAS; i++) {
+        partition_end_promises(partitions[i]);
+        partition_unref(partitions[i]);
+        log_fixture_free(&logs[i]);
+    }
+    return 0;
+}
+
+/* ---- writing ---- */
+
+#define WAITS INT16_MIN
+
+struct sent {
+    struct partition_promise promise;
+    int16_t error; /* WAITS: nobody has heard */
+    uint32_t crc;
+    int64_t base_offset;
+};
+
+static void note_end(struct partition_promise *promise, int16_t error)
+{
+    CONTAINER_OF(promise, struct sent, promise)->error = error;
+}
+
+/* Acknowledges as the broker's callers do. */
+static void await(int node, struct sent *sent)
+{
+    sent->error = partition_promise_is_open(&sent->promise) ? WAITS : KAFKA_NONE;
+    sent->promise.deadline_us = clock_monotonic_us(envs[0].clock) + 1000000;
+    sent->promise.done = note_end;
+    if (sent->error == WAITS)
+        partition_wait_safe(partitions[node], &sent->promise);
+}
+
+static enum append_outcome produce_batch(int node, const struct batch_spec *spec, struct sent *sent)
+{
+    struct log_append append = {.origin = APPEND_FROM_CLIENT, .leader_epoch = PARTITION_ANY_EPOCH};
+    uint8_t *bytes = batch_make(spec, &append.size_bytes);
+    struct record_batch_info info;
+
+    append.bytes = bytes;
+    partition_append_blocking(partitions[node], &append);
+    if (append.outcome == APPEND_OK || append.outcome == APPEND_DUPLICATE) {
+        assert_int_equal(record_batch_read_header(bytes, append.size_bytes, &info), PST_OK);
+        *sent = (struct sent){
+            .promise = partition_promise_of(&append), .crc = info.crc, .base_offset = append.base_offset};
+        await(node, sent);
+    }
+    free(bytes);
+    return append.outcome;
+}
+
+static enum append_outcome produce(int node, int count, struct sent *sent)
+{
+    struct batch_spec spec = {.count = count, .value_bytes = 100, .timestamp_ms = FIXTURE_NOW_MS + count};
+
+    return produce_batch(node, &spec, sent);
+}
+
+/* ---- following ---- */
+
+static size_t read_records(int node, int64_t offset, enum partition_view view, uint8_t *to)
+{
+    struct partition_read read = {.view = view,
+                                  .fetch = {.offset = offset, .length_max = READ_MAX, .first_whole = true}};
+    enum pst_status status;
+    size_t length;
+
+    while ((status = partition_read(partitions[node], &read)) == PST_AGAIN)
+        partition_warm(partitions[node], offset, view);
+    assert_int_equal(status, PST_OK);
+    length = read.fetch.slice.length_bytes;
+    assert_in_range(length, 0, BYTES_MAX);
+    if (length > 0)
+        assert_int_equal(pread(read.fetch.slice.fd, to, length, read.fetch.slice.position_bytes), length);
+    segment_unref(read.fetch.slice.segment);
+    return length;
+}
+
+/* One fetch of a follower, as far as the leader it believes in answers it. */
+static enum follow_outcome fetch(int node)
+{
+    static uint8_t records[BYTES_MAX];
+    struct follow_position position;
+    struct epoch_end diverging;
+    struct follow_answer answer;
+
+    if (!partition_follow_position(partitions[node], &position))
+        return FOLLOW_WHEN_TOLD;
+    answer = (struct follow_answer){.leader_epoch = position.leader_epoch, .offset = position.offset};
+    answer.error =
+        partition_note_follower(partitions[position.leader],
+                                &(struct follower_fetch){.replica_id = node,
+                                                         .leader_epoch = position.leader_epoch,
+                                                         .last_epoch = position.last_epoch,
+                                                         .broker_epoch = node,
+                                                         .offset = position.offset,
+                                                         .log_start_offset = position.log_start_offset},
+                                &diverging);
+    answer.diverging_epoch = diverging.epoch;
+    answer.diverging_end_offset = diverging.end_offset;
+    if (answer.error == KAFKA_NONE && diverging.epoch < 0) {
+        struct log_offsets offsets = log_offsets(logs[position.leader].log);
+
+        answer.records = records;
+        answer.records_length = read_records(position.leader, position.offset, VIEW_END, records);
+        answer.high_watermark = offsets.high_watermark;
+        answer.log_start_offset = offsets.start;
+    }
+    return partition_follow(partitions[node], &answer);
+}
+
+static void all_fetch(int times)
+{
+    for (int turn = 0; turn < times; turn++)
+        for (int i = 0; i < REPLICAS; i++)
+            (void)fetch(i);
+}
+
+static void expect_equal_logs(void)
+{
+    static uint8_t ours[BYTES_MAX], theirs[BYTES_MAX];
+    struct log_offsets offsets = log_offsets(logs[0].log);
+
+    for (int i = 1; i < REPLICAS; i++)
+        assert_int_equal(log_offsets(logs[i].log).end, offsets.end);
+    for (int64_t offset = offsets.start; offset < offsets.end;) {
+        size_t length = read_records(0, offset, VIEW_END, ours);
+        struct record_batch_info info;
+        size_t at = 0;
+
+        for (int i = 1; i < REPLICAS; i++) {
+            size_t other = read_records(i, offset, VIEW_END, theirs);
+
+            assert_memory_equal(ours, theirs, other < length ? other : length);
+            length = other < length ? other : length; /* segments may end elsewhere */
+        }
+        for (; record_batch_read_header(ours + at, length - at, &info) == PST_OK; at += info.size_bytes)
+            offset = info.last_offset + 1;
+        assert_true(at > 0);
+    }
+}
+
+/* ---- tests ---- */
+
+static void acks_all_waits_until_the_followers_have_it(void **state)
+{
+    static struct sent sent;
+
+    (void)state;
+    assert_int_equal(produce(1, 1, &sent), APPEND_STALE_LEADER);
+    assert_int_equal(produce(0, 3, &sent), APPEND_OK);
+    assert_int_equal(fetch(1), FOLLOW_ON);
+    assert_int_equal(fetch(2), FOLLOW_ON);
+    assert_int_equal(fetch(1), FOLLOW_ON); /* that says it has them */
+    assert_int_equal(sent.error, WAITS);
+    assert_int_equal(log_offsets(logs[0].log).high_watermark, 0);
+    assert_int_equal(fetch(2), FOLLOW_ON);
+    assert_int_equal(sent.error, KAFKA_NONE);
+    assert_int_equal(log_offsets(logs[0].log).high_watermark, 3);
+    assert_int_equal(fetch(1), FOLLOW_ON);
+    assert_int_equal(log_offsets(logs[1].log).high_watermark, 3);
+    expect_equal_logs();
+}
+
+static void a_promise_ends_in_time(void **state)
+{
+    static struct sent sent, cancelled;
+
+    (void)state;
+    assert_int_equal(produce(0, 1, &sent), APPEND_OK);
+    assert_int_equal(produce(0, 1, &cancelled), APPEND_OK);
+    partition_wait_cancel(partitions[0], &cancelled.promise);
+    assert_int_equal(cancelled.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    partition_tick(partitions[0]);
+    assert_int_equal(sent.error, WAITS);
+    manual_clock_advance_ms(&logs[0].clock, 1000);
+    partition_tick(partitions[0]);
+    assert_int_equal(sent.error, KAFKA_REQUEST_TIMED_OUT);
+    partition_wait_cancel(partitions[0], &sent.promise);
+    assert_int_equal(sent.error, KAFKA_REQUEST_TIMED_OUT);
+}
+
+static void a_new_epoch_of_the_same_leader_keeps_promises(void **state)
+{
+    static struct sent sent;
+
+    (void)state;
+    assert_int_equal(produce(0, 1, &sent), APPEND_OK);
+    elect(0);
+    hear(0);
+    assert_int_equal(sent.error, WAITS);
+    hear(1);
+    hear(2);
+    all_fetch(2);
+    assert_int_equal(sent.error, KAFKA_NONE);
+}
+
+static void a_lost_lead_ends_promises_and_cuts_the_log(void **state)
+{
+    static struct sent kept, lost;
+
+    (void)state;
+    assert_int_equal(produce(0, 2, &kept), APPEND_OK);
+    all_fetch(2);
+    assert_int_equal(kept.error, KAFKA_NONE);
+    assert_int_equal(produce(0, 2, &lost), APPEND_OK);
+    elect(1);
+    hear(1);
+    assert_int_equal(produce(1, 5, &kept), APPEND_OK);
+    assert_int_equal(fetch(2), FOLLOW_ON); /* neither it nor the former leader has heard */
+    hear(0);
+    assert_int_equal(lost.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    hear(2);
+    all_fetch(4);
+    assert_int_equal(kept.error, KAFKA_NONE);
+    assert_int_equal(log_offsets(logs[0].log).end, 7);
+    assert_int_equal(partitions[0]->faults, 0);
+    expect_equal_logs();
+}
+
+static void a_truncation_that_stops_at_damage_withdraws_the_replica(void **state)
+{
+    static struct sent kept, lost;
+    char path[300];
+    FILE *segment;
+
+    (void)state;
+    assert_int_equal(produce(0, 2, &kept), APPEND_OK);
+    all_fetch(2);
+    assert_int_equal(produce(0, 2, &lost), APPEND_OK);
+    snprintf(path, sizeof path, "%s/%020d.log", logs[0].path, 0);
+    segment = fopen(path, "r+");
+    fseek(segment, offsetof(struct record_batch_header, magic), SEEK_SET);
+    fputc(9, segment);
+    fclose(segment);
+    elect(1);
+    hear(1);
+    hear(0);
+    assert_int_equal(fetch(0), FOLLOW_ON);
+    assert_int_equal(log_offsets(logs[0].log).end, 0);
+    assert_int_equal(partitions[0]->faults, PARTITION_INCOMPLETE);
+}
+
+static void a_laggard_is_given_up_once_the_controller_agrees(void **state)
+{
+    struct isr_proposal proposal;
+    int32_t isr[2] = {0, 1};
+    struct isr_committed committed = {.partition_epoch = 1, .isr = isr, .isr_count = 2};
+    static struct sent sent;
+
+    (void)state;
+    assert_int_equal(produce(0, 1, &sent), APPEND_OK);
+    sent.promise.deadline_us = 0;
+    all_fetch(1);
+    manual_clock_advance_ms(&logs[0].clock, LAG_MS + 1);
+    assert_int_equal(fetch(1), FOLLOW_ON);
+    assert_false(partition_isr_proposal(partitions[0], &proposal));
+    partition_tick(partitions[0]);
+    assert_int_equal(wanted, 1);
+    assert_true(partition_isr_proposal(partitions[0], &proposal));
+    assert_int_equal(proposal.count, 2);
+    assert_int_equal(proposal.members[1].id, 1);
+    partition_isr_answered(partitions[0], &proposal, KAFKA_NOT_CONTROLLER, NULL);
+    assert_int_equal(wanted, 2); /* again */
+    assert_int_equal(sent.error, WAITS);
+    partition_isr_answered(partitions[0], &proposal, KAFKA_NONE, &committed);
+    assert_int_equal(sent.error, KAFKA_NONE);
+    assert_int_equal(partition_check_write(partitions[0], true), KAFKA_NONE);
+    assert_int_equal(fetch(2), FOLLOW_ON); /* it comes back */
+    assert_int_equal(fetch(2), FOLLOW_ON);
+    assert_true(partition_isr_proposal(partitions[0], &proposal));
+    assert_int_equal(proposal.count, 3);
+}
+
+static void operators_see_who_lags(void **state)
+{
+    struct isr_counts before = isr_counts();
+    struct isr_proposal proposal;
+    int32_t isr[2] = {0, 1};
+    struct isr_committed committed = {.partition_epoch = 1, .isr = isr, .isr_count = 2};
+    struct partition_progress progress;
+    static struct sent sent;
+
+    (void)state;
+    partition_get_progress(partitions[0], &progress);
+    assert_int_equal(progress.role, REPLICA_LEADS);
+    assert_int_equal(progress.followers[0].lag, -1);
+    all_fetch(1);
+    assert_int_equal(produce(0, 5, &sent), APPEND_OK);
+    sent.promise.deadline_us = 0;
+    manual_clock_advance_ms(&logs[0].clock, LAG_MS + 1);
+    assert_int_equal(fetch(1), FOLLOW_ON);
+    assert_int_equal(fetch(1), FOLLOW_ON);
+    partition_get_progress(partitions[0], &progress);
+    assert_int_equal(progress.in_sync, 3);
+    assert_int_equal(progress.needed, 2);
+    assert_int_equal(progress.follower_count, 2);
+    assert_int_equal(progress.followers[0].lag, 0);
+    assert_int_equal(progress.followers[0].behind_ms, 0);
+    assert_int_equal(progress.followers[1].id, 2);
+    assert_int_equal(progress.followers[1].lag, 5);
+    assert_int_equal(progress.followers[1].behind_ms, LAG_MS + 1);
+
+    partition_tick(partitions[0]);
+    assert_true(partition_isr_proposal(partitions[0], &proposal));
+    partition_isr_answered(partitions[0], &proposal, KAFKA_NOT_CONTROLLER, NULL);
+    partition_isr_answered(partitions[0], &proposal, KAFKA_NONE, &committed);
+    partition_get_progress(partitions[0], &progress);
+    assert_int_equal(progress.in_sync, 2);
+    assert_false(progress.followers[1].in_sync);
+    assert_int_equal(isr_counts().shrinks, before.shrinks + 1);
+    assert_int_equal(isr_counts().failures, before.failures + 1);
+    assigned.partition_epoch = 2; /* all are back, as the metadata says */
+    hear(0);
+    assert_int_equal(isr_counts().expands, before.expands + 1);
+    elect(1);
+    hear(0);
+    assert_int_equal(isr_counts().shrinks, before.shrinks + 1);
+}
+
+static void a_follower_knows_what_it_lacks(void **state)
+{
+    struct partition_progress progress;
+    static struct sent sent;
+
+    (void)state;
+    assert_int_equal(produce(0, 3, &sent), APPEND_OK);
+    all_fetch(2);
+    assert_int_equal(sent.error, KAFKA_NONE);
+    (void)partition_follow(partitions[1],
+                           &(struct follow_answer){.offset = 3, .high_watermark = 10, .diverging_epoch = -1});
+    partition_get_progress(partitions[1], &progress);
+    assert_int_equal(progress.role, REPLICA_FOLLOWS);
+    assert_int_equal(progress.lag, 7);
+    assert_int_equal(progress.follower_count, 0);
+}
+
+/* A second connection may have taken it over while the first one had a request under way. */
+static void only_answers_to_the_last_asker_count(void **state)
+{
+    struct follow_position position;
+    static struct sent sent;
+
+    (void)state;
+    assert_int_equal(produce(0, 3, &sent), APPEND_OK);
+    partition_follow_by(partitions[1], &sent);
+    assert_int_equal(fetch(1), FOLLOW_WHEN_TOLD);
+    atomic_store(&partitions[1]->faults,
+                 PARTITION_HAS_GAPS); /* a log that awaits its deletion stays out of the ISR */
+    atomic_store(&partitions[1]->is_withdrawn, true);
+    assert_false(partition_follow_position(partitions[1], &position));
+    atomic_store(&partitions[1]->faults, 0);
+    atomic_store(&partitions[1]->is_withdrawn, false);
+    assert_true(partition_follow_position(partitions[1], &position));
+    assert_int_equal(position.offset, 0);
+    elect(0); /* under a new epoch nobody has asked yet */
+    hear(0);
+    hear(1);
+    assert_int_equal(fetch(1), FOLLOW_ON);
+    assert_true(partition_follow_position(partitions[1], &position));
+    assert_int_equal(position.offset, 3);
+}
+
+static bool catches_up_after(int64_t missing)
+{
+    struct follow_position position;
+
+    (void)partition_follow(
+        partitions[1],
+        &(struct follow_answer){.offset = 3, .high_watermark = 3 + missing, .diverging_epoch = -1});
+    assert_true(partition_follow_position(partitions[1], &position));
+    return position.catches_up;
+}
+
+static void whoever_lacks_much_catches_up_until_nothing_is_missing(void **state)
+{
+    static struct sent sent;
+
+    (void)state;
+    assert_int_equal(produce(0, 3, &sent), APPEND_OK);
+    all_fetch(2);
+    assert_false(catches_up_after(7)); /* a few answers have it */
+    assert_true(catches_up_after(1000));
+    assert_true(catches_up_after(7));
+    assert_false(catches_up_after(0));
+}
+
+/* The control thread has thousands of others to tell. */
+static void nobody_waits_for_a_log_that_is_being_cut(void **state)
+{
+    struct follow_position position;
+    static struct sent sent;
+
+    (void)state;
+    assert_true(partition_follow_position(partitions[1], &position));
+    partition_begin_taking(partitions[1]);
+    elect(2);
+    hear(1);
+    elect(1);
+    hear(1);
+    assert_false(partition_is_led(partitions[1]));
+    assert_int_equal(produce(1, 1, &sent), APPEND_STALE_LEADER);
+    assert_false(partition_follow_position(partitions[1], &position));
+    assert_true(position.put_off);
+    partition_end_taking(partitions[1]);
+    assert_true(partition_is_led(partitions[1])); /* the last word counts */
+    assert_int_equal(partition_leader_epoch(partitions[1]), assigned.leader_epoch);
+    assert_false(partition_follow_position(partitions[1], &position));
+    assert_false(position.put_off);
+    assert_int_equal(produce(1, 1, &sent), APPEND_OK);
+    hear(0);
+    hear(2);
+    all_fetch(2);
+    assert_int_equal(sent.error, KAFKA_NONE);
+}
+
+/* Its leader does not hear of it at each fetch, since there is nothing to say. */
+static void who_has_everything_is_no_laggard_after_a_long_silence(void **state)
+{
+    static struct sent sent;
+
+    (void)state;
+    all_fetch(1);
+    for (int i = 0; i < 3; i++) {
+        manual_clock_advance_ms(&logs[0].clock, LAG_MS);
+        partition_tick(partitions[0]);
+    }
+    manual_clock_advance_ms(&logs[0].clock, LAG_MS);
+    assert_int_equal(produce(0, 1, &sent), APPEND_OK);
+    sent.promise.deadline_us = 0;
+    partition_tick(partitions[0]);
+    assert_int_equal(wanted, 0);
+    manual_clock_advance_ms(&logs[0].clock, 1);
+    partition_tick(partitions[0]);
+    assert_int_equal(wanted, 1);
+    partition_end_promises(partitions[0]);
+}
+
+/* It may have died since: nobody waits for it. */
+static void who_is_out_of_sync_has_to_come(void **state)
+{
+    int32_t isr[2] = {0, 1};
+    static struct sent sent;
+
+    (void)state;
+    all_fetch(1);
+    assigned.isr = isr;
+    assigned.isr_count = 2;
+    assigned.partition_epoch++;
+    hear(0);
+    for (int i = 0; i < 3; i++) {
+        manual_clock_advance_ms(&logs[0].clock, LAG_MS);
+        partition_tick(partitions[0]);
+    }
+    assert_int_equal(produce(0, 1, &sent), APPEND_OK);
+    assert_int_equal(fetch(1), FOLLOW_ON);
+    assert_int_equal(fetch(1), FOLLOW_ON);
+    assert_int_equal(sent.error, KAFKA_NONE);
+}
+
+static void without_other_replicas_the_mark_is_the_end(void **state)
+{
+    static struct sent waits, done;
+
+    (void)state;
+    assert_int_equal(produce(0, 1, &waits), APPEND_OK);
+    assigned.replica_count = assigned.isr_count = 1;
+    assigned.partition_epoch++;
+    hear(0);
+    assert_int_equal(waits.error, KAFKA_NONE);
+    assert_int_equal(produce(0, 1, &done), APPEND_OK);
+    assert_int_equal(done.error, KAFKA_NONE);
+    assert_int_equal(log_offsets(logs[0].log).high_watermark, 2);
+    assigned.replica_count = REPLICAS; /* and back: nobody has anything yet, but what was shown stays */
+    assigned.partition_epoch++;
+    hear(0);
+    assert_int_equal(log_offsets(logs[0].log).high_watermark, 2);
+}
+
+/* ---- the leadership moves between an append and its acknowledgement ---- */
+
+static void lose_leadership(enum delay_point point)
+{
+    if (point == DELAY_BEFORE_APPEND)
+        return;
+    delay_point_hook = NULL;
+    elect(1);
+    hear(0);
+    hear(1);
+}
+
+/* The new leader's records replace ours and are committed; then we lead again. */
+static void lose_and_regain_leadership(enum delay_point point)
+{
+    static struct sent other;
+
+    if (point == DELAY_BEFORE_APPEND)
+        return;
+    lose_leadership(point);
+    hear(2);
+    assert_int_equal(produce(1, 5, &other), APPEND_OK);
+    all_fetch(4);
+    assert_int_equal(log_offsets(logs[0].log).high_watermark, 5);
+    elect(0);
+    hear(0);
+}
+
+static void a_deposed_leader_acknowledges_nothing(void **state)
+{
+    static struct sent sent;
+
+    (void)state;
+    delay_point_hook = lose_leadership;
+    assert_int_equal(produce(0, 1, &sent), APPEND_OK);
+    assert_int_equal(sent.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+}
+
+static void a_leader_that_is_back_does_not_acknowledge_truncated_records(void **state)
+{
+    static struct sent sent;
+
+    (void)state;
+    delay_point_hook = lose_and_regain_leadership;
+    assert_int_equal(produce(0, 1, &sent), APPEND_OK);
+    assert_int_equal(sent.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+}
+
+static void a_duplicate_waits_like_the_first_attempt(void **state)
+{
+    static struct sent first, second, third;
+    struct batch_spec spec = {
+        .count = 2, .value_bytes = 10, .timestamp_ms = FIXTURE_NOW_MS, .producer_id = 7};
+
+    (void)state;
+    assert_int_equal(produce_batch(0, &spec, &first), APPEND_OK);
+    assert_int_equal(produce_batch(0, &spec, &second), APPEND_DUPLICATE);
+    assert_int_equal(second.error, WAITS);
+    delay_point_hook = lose_leadership;
+    assert_int_equal(produce_batch(0, &spec, &third), APPEND_DUPLICATE);
+    assert_int_equal(second.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    assert_int_equal(third.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+}
+
+static void a_deposed_leaders_marker_does_not_count(void **state)
+{
+    static struct sent sent;
+    struct txn_marker marker = {.producer_id = 7, .commit = true};
+
+    (void)state;
+    delay_point_hook = lose_leadership;
+    assert_int_equal(marker_write(partitions[0], &marker, envs[0].clock, &sent.promise), APPEND_OK);
+    await(0, &sent);
+    assert_int_equal(sent.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+}
+
+static void only_the_leader_reports_offsets(void **state)
+{
+    static struct sent sent;
+    struct log_offsets offsets;
+    int64_t start;
+
+    (void)state;
+    assert_int_equal(produce(0, 1, &sent), APPEND_OK);
+    assert_int_equal(fetch(1), FOLLOW_ON);
+    assert_true(partition_leader_offsets(partitions[0], logs[0].log, &offsets));
+    assert_int_equal(partition_start_everywhere(partitions[0], &start), KAFKA_NONE);
+    lose_leadership(DELAY_PRODUCE);
+    assert_false(partition_leader_offsets(partitions[0], logs[0].log, &offsets));
+    assert_false(partition_leader_offsets(partitions[1], logs[1].log, &offsets)); /* not committed yet */
+    assert_int_equal(partition_start_everywhere(partitions[0], &start), KAFKA_NOT_LEADER_OR_FOLLOWER);
+}
+
+/* Leaders change while some have not heard; all replicas are in sync, so whoever is elected has what counts.
+ */
+static void storms_lose_nothing(void **state)
+{
+    static struct sent sent[SENT_MAX];
+    static uint8_t records[BYTES_MAX];
+    struct dice dice =
+        dice_of(getenv("PENSTOCK_SEED") == NULL ? 1 : strtoull(getenv("PENSTOCK_SEED"), NULL, 10));
+    unsigned count = 0, acknowledged = 0;
+
+    (void)state;
+    for (int step = 0; step < STEPS; step++) {
+        int node = (int)dice_roll(&dice, REPLICAS);
+
+        if (dice_hit(&dice, 60))
+            elect(node);
+        else if (dice_hit(&dice, 8))
+            hear(node);
+        else if (dice_hit(&dice, 3))
+            (void)fetch(node);
+        else if (partition_is_led(partitions[node]) &&
+                 produce(node, 1 + (int)dice_roll(&dice, 9), &sent[count]) == APPEND_OK)
+            count++;
+    }
+    for (int i = 0; i < REPLICAS; i++)
+        hear(i);
+    all_fetch(200);
+    expect_equal_logs();
+    for (unsigned i = 0; i < count; i++) {
+        struct record_batch_info info;
+
+        assert_int_not_equal(sent[i].error, WAITS);
+        if (sent[i].error != KAFKA_NONE)
+            continue;
+        acknowledged++;
+        assert_in_range(read_records(0, sent[i].base_offset, VIEW_HIGH_WATERMARK, records), 1, BYTES_MAX);
+        assert_int_equal(record_batch_read_header(records, READ_MAX, &info), PST_OK);
+        assert_int_equal(info.base_offset, sent[i].base_offset);
+        assert_int_equal(info.crc, sent[i].crc);
+    }
+    assert_in_range(acknowledged, count / 10, count - 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(acks_all_waits_until_the_followers_have_it, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_promise_ends_in_time, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_new_epoch_of_the_same_leader_keeps_promises, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_lost_lead_ends_promises_and_cuts_the_log, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_truncation_that_stops_at_damage_withdraws_the_replica, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_laggard_is_given_up_once_the_controller_agrees, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(operators_see_who_lags, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_follower_knows_what_it_lacks, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(only_answers_to_the_last_asker_count, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(whoever_lacks_much_catches_up_until_nothing_is_missing, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(who_has_everything_is_no_laggard_after_a_long_silence, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(who_is_out_of_sync_has_to_come, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(nobody_waits_for_a_log_that_is_being_cut, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(without_other_replicas_the_mark_is_the_end, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_deposed_leader_acknowledges_nothing, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_leader_that_is_back_does_not_acknowledge_truncated_records, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_duplicate_waits_like_the_first_attempt, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_deposed_leaders_marker_does_not_count, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(only_the_leader_reports_offsets, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(storms_lose_nothing, set_up, tear_down),
+    };
+
+    logger_set_level(LOGGER_ERROR); /* cut logs are what this is about */
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

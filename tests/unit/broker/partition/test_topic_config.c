@@ -1,0 +1,79 @@
+/* What a topic's own settings and the broker's options come to. */
+#include "broker/partition/topic_config.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+struct setting {
+    const char *name, *value;
+};
+
+/* `overrides` ends with a name that is NULL. */
+static struct str get(const void *overrides, struct str name)
+{
+    for (const struct setting *setting = overrides; setting->name != NULL; setting++) {
+        if (str_equal_text(name, setting->name))
+            return str_of(setting->value);
+    }
+    return str_null();
+}
+
+static struct log_config resolve(const struct setting *settings)
+{
+    struct broker_options options;
+    struct log_config config;
+    int32_t min_in_sync;
+
+    for (const struct setting *setting = settings; setting->name != NULL; setting++) {
+        struct buf reason;
+
+        buf_init(&reason, 1000);
+        assert_int_equal(topic_config_check(str_of(setting->name), str_of(setting->value), &reason), PST_OK);
+        buf_free(&reason);
+    }
+    assert_int_equal(options_init(&options), PST_OK);
+    topic_config_resolve(get, settings, &options, &config, &min_in_sync);
+    options_free(&options);
+    return config;
+}
+
+static void the_default_level_of_a_codec_is_kafkas(void **state)
+{
+    static const struct {
+        struct setting settings[3];
+        int level;
+    } rows[] = {
+        {{{"compression.type", "lz4"}}, COMPRESS_LEVEL_DEFAULT}, /* the fast compressor */
+        {{{"compression.type", "lz4"}, {"compression.lz4.level", "9"}}, COMPRESS_LEVEL_DEFAULT},
+        {{{"compression.type", "lz4"}, {"compression.lz4.level", "8"}}, 8},
+        {{{"compression.type", "gzip"}}, -1}, /* zlib's own */
+        {{{"compression.type", "zstd"}}, 3},
+        {{{"compression.type", " zstd\t"}, {"compression.zstd.level", "\t-5 "}}, -5},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
+        assert_int_equal(resolve(rows[i].settings).compression_level, rows[i].level);
+}
+
+static void a_list_may_have_blanks_around_its_commas(void **state)
+{
+    static const struct setting both[] = {{"cleanup.policy", "compact\t, delete "}, {NULL, NULL}};
+    struct log_config config = resolve(both);
+
+    (void)state;
+    assert_true(config.compact && config.delete_expired);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_default_level_of_a_codec_is_kafkas),
+        cmocka_unit_test(a_list_may_have_blanks_around_its_commas),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

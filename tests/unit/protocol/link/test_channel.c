@@ -1,0 +1,317 @@
+/* Connections as the daemon uses them: this program is linked without the rest of the client library. */
+#include "common/bug.h"
+#include "common/bytes.h"
+#include "msg/api_versions.h"
+#include "protocol/api.h"
+#include "protocol/frame.h"
+#include "protocol/link/channel.h"
+
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <semaphore.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#define PATIENCE_US 60000000
+#define BODY_BYTES  300 /* of an answer */
+#define FRAME_BYTES 4096
+#define PIECE_BYTES 10 /* what a transport with a buffer gives at once: more pieces than reads in a turn */
+
+/* ---- a broker that knows two requests ---- */
+
+struct broker {
+    int listening;
+    uint16_t port;
+    pthread_t thread;
+};
+
+static void put_versions(int16_t version, struct buf *out)
+{
+    struct api_versions_response_api_version apis[] = {{.api_key = API_API_VERSIONS, .max_version = 4},
+                                                       {.api_key = API_METADATA, .max_version = 3}};
+    struct api_versions_response response;
+
+    message_init(&api_versions_response_schema, &response);
+    response.api_keys = apis;
+    response.api_keys_count = 2;
+    BUG_ON(message_encode(&api_versions_response_schema, version, &response, out) != PST_OK);
+}
+
+/* The answer to anything but ApiVersions is the numbers from 0. */
+static void answer(int fd, struct wire_reader reader)
+{
+    struct request_header header;
+    struct buf out;
+
+    BUG_ON(request_header_decode(&reader, &header) != PST_OK);
+    buf_init(&out, FRAME_BYTES);
+    buf_put_be32(&out, 0);
+    response_header_encode(header.api_key, header.api_version, header.correlation_id, &out);
+    if (header.api_key == API_API_VERSIONS)
+        put_versions(header.api_version, &out);
+    else
+        for (unsigned i = 0; i < BODY_BYTES; i++)
+            buf_put_u8(&out, (uint8_t)i);
+    store_be32(out.at, (uint32_t)(out.length - FRAME_PREFIX_BYTES));
+    BUG_ON(send(fd, out.at, out.length, MSG_NOSIGNAL) != (ssize_t)out.length);
+    buf_free(&out);
+}
+
+static void *serve(void *arg)
+{
+    struct broker *broker = arg;
+    int fd = accept(broker->listening, NULL, NULL);
+    uint8_t frame[FRAME_BYTES];
+
+    while (recv(fd, frame, FRAME_PREFIX_BYTES, MSG_WAITALL) == FRAME_PREFIX_BYTES) {
+        uint32_t length = load_be32(frame);
+
+        BUG_ON(length > FRAME_BYTES);
+        BUG_ON(recv(fd, frame, length, MSG_WAITALL) != (ssize_t)length);
+        answer(fd, wire_reader_of(frame, length));
+    }
+    close(fd);
+    return NULL;
+}
+
+static void broker_start(struct broker *broker)
+{
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t length = sizeof address;
+
+    broker->listening = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    assert_int_equal(bind(broker->listening, (struct sockaddr *)&address, length), 0);
+    assert_int_equal(listen(broker->listening, 1), 0);
+    assert_int_equal(getsockname(broker->listening, (struct sockaddr *)&address, &length), 0);
+    broker->port = ntohs(address.sin_port);
+    assert_int_equal(pthread_create(&broker->thread, NULL, serve, broker), 0);
+}
+
+/* After the connection has ended. */
+static void broker_stop(struct broker *broker)
+{
+    pthread_join(broker->thread, NULL);
+    close(broker->listening);
+}
+
+/* ---- transports ---- */
+
+static int socket_fd; /* of the last connection */
+
+static struct transport begin_plain(struct channel_env *env, int fd)
+{
+    (void)env;
+    socket_fd = fd;
+    return transport_plain(fd);
+}
+
+/* Takes from the socket all there is, as TLS does. */
+
+struct hoard {
+    size_t at, length;
+    uint8_t bytes[FRAME_BYTES];
+};
+
+static ssize_t hoard_receive(struct transport *transport, void *to, size_t room)
+{
+    struct hoard *hoard = transport->state;
+    size_t count;
+
+    if (hoard->at == hoard->length) {
+        ssize_t received = recv(transport->fd, hoard->bytes, sizeof hoard->bytes, 0);
+
+        if (received <= 0)
+            return received;
+        hoard->at = 0;
+        hoard->length = (size_t)received;
+    }
+    count = hoard->length - hoard->at;
+    count = count < PIECE_BYTES ? count : PIECE_BYTES;
+    BUG_ON(count > room);
+    memcpy(to, hoard->bytes + hoard->at, count);
+    hoard->at += count;
+    return (ssize_t)count;
+}
+
+static ssize_t hoard_send(struct transport *transport, const struct iovec *parts, int count, bool more)
+{
+    struct transport plain = transport_plain(transport->fd);
+
+    return transport_send(&plain, parts, count, more);
+}
+
+static size_t hoard_buffered(const struct transport *transport)
+{
+    const struct hoard *hoard = transport->state;
+
+    return hoard->length - hoard->at;
+}
+
+static void hoard_close(struct transport *transport)
+{
+    close(transport->fd);
+    free(transport->state);
+}
+
+static struct transport hoard_begin(struct channel_env *env, int fd)
+{
+    static const struct transport_kind kind = {
+        .receive = hoard_receive, .send = hoard_send, .buffered = hoard_buffered, .close = hoard_close};
+
+    (void)env;
+    socket_fd = fd;
+    return (struct transport){.kind = &kind, .fd = fd, .state = calloc(1, sizeof(struct hoard))};
+}
+
+/* ---- whoever asks ---- */
+
+struct question {
+    struct exchange exchange;
+    struct channel *channel;
+    link_err_t code;
+    int16_t version;
+    struct frame_ref *frame;
+    struct wire_reader body;
+    sem_t ended;
+};
+
+static enum pst_status encode_nothing(struct exchange *exchange, int16_t version, struct buf *out)
+{
+    (void)exchange;
+    (void)version;
+    (void)out;
+    return PST_OK;
+}
+
+static void note_answer(struct exchange *exchange, const struct answer *answer)
+{
+    struct question *question = CONTAINER_OF(exchange, struct question, exchange);
+
+    question->code = answer->code;
+    question->version = answer->version;
+    question->body = answer->reader;
+    if (answer->frame != NULL)
+        question->frame = frame_ref_share(answer->frame);
+}
+
+static void tell(struct exchange *exchange)
+{
+    sem_post(&CONTAINER_OF(exchange, struct question, exchange)->ended);
+}
+
+static void submit(void *arg)
+{
+    struct question *question = arg;
+
+    channel_submit(question->channel, &question->exchange);
+}
+
+static void ask(struct reactor *reactor, struct channel *channel, int16_t version_min,
+                struct question *question)
+{
+    *question = (struct question){.channel = channel,
+                                  .exchange = {.api_key = API_METADATA,
+                                               .version_min = version_min,
+                                               .version_max = 12,
+                                               .deadline_us = reactor_now_us(reactor) + PATIENCE_US,
+                                               .encode = encode_nothing,
+                                               .done = note_answer,
+                                               .release = tell}};
+    sem_init(&question->ended, 0, 0);
+    reactor_run(reactor, submit, question);
+    sem_wait(&question->ended);
+    sem_destroy(&question->ended);
+}
+
+static void ignore_trouble(struct channel_env *env, const char *address, int64_t failing_until_us,
+                           link_err_t code, const char *text)
+{
+    (void)env;
+    (void)address;
+    (void)failing_until_us;
+    (void)code;
+    (void)text;
+}
+
+static void ignore_up(struct channel_env *env, const char *address)
+{
+    (void)env;
+    (void)address;
+}
+
+/* Whatever the kernel's default is: over loopback, bbr costs time and gains nothing. */
+static void assert_unpaced(int fd)
+{
+    char name[16] = "";
+    socklen_t length = sizeof name - 1;
+
+    assert_int_equal(getsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, name, &length), 0);
+    assert_int_not_equal(strncmp(name, "bbr", 3), 0);
+}
+
+static void converse(struct transport (*transport)(struct channel_env *env, int fd))
+{
+    struct reactor reactor = {.clock = &real_clock, .thread_name = "test-link", .epoll_fd = -1};
+    struct channel_env env = {.reactor = &reactor,
+                              .settings = {.client_id = "follower",
+                                           .setup_us = PATIENCE_US,
+                                           .setup_max_us = PATIENCE_US,
+                                           .request_us = PATIENCE_US,
+                                           .idle_us = -1},
+                              .transport = transport,
+                              .random = 1,
+                              .on_trouble = ignore_trouble,
+                              .on_up = ignore_up};
+    struct question question;
+    struct channel *channel;
+    struct broker broker;
+
+    broker_start(&broker);
+    assert_int_equal(reactor_start(&reactor), PST_OK);
+    channel = channel_new(&env, "127.0.0.1", broker.port);
+    assert_non_null(channel);
+
+    ask(&reactor, channel, 0, &question);
+    assert_int_equal(question.code, LINK_ERR_NONE);
+    assert_int_equal(question.version, 3); /* the highest that both know */
+    assert_int_equal(wire_left(&question.body), BODY_BYTES);
+    for (unsigned i = 0; i < BODY_BYTES; i++)
+        assert_int_equal(question.body.at[i], i & 0xff);
+    frame_ref_drop(question.frame);
+    assert_unpaced(socket_fd);
+
+    ask(&reactor, channel, 4, &question);
+    assert_int_equal(question.code, LINK_ERR_UNSUPPORTED);
+
+    reactor_stop(&reactor);
+    channel_free(channel);
+    reactor_close(&reactor);
+    broker_stop(&broker);
+}
+
+static void a_request_is_answered_in_the_highest_common_version(void **state)
+{
+    (void)state;
+    converse(begin_plain);
+}
+
+static void bytes_that_have_left_the_socket_are_not_forgotten(void **state)
+{
+    (void)state;
+    converse(hoard_begin);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_request_is_answered_in_the_highest_common_version),
+        cmocka_unit_test(bytes_that_have_left_the_socket_are_not_forgotten),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
