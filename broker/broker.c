@@ -13,8 +13,8 @@
 #include "broker/metadata/metadata.h"
 #include "broker/metadata/quorum_state.h"
 #include "broker/options/cluster_options.h"
+#include "broker/partition/dir_moves.h"
 #include "broker/partition/registry.h"
-#include "broker/partition/replica_moves.h"
 #include "broker/quota/quotas.h"
 #include "broker/reconfig/dynamic_options.h"
 #include "broker/reconfig/option_rules.h"
@@ -22,7 +22,7 @@
 #include "broker/security/sasl/logins.h"
 #include "broker/server/readiness.h"
 #include "broker/server/tiered_storage.h"
-#include "broker/txn/txn_ask.h"
+#include "broker/txn/add_partitions.h"
 #include "common/os/logger.h"
 
 #include <inttypes.h>

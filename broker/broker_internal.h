@@ -1,17 +1,17 @@
-/* The parts of the daemon, for the two files that join them: broker.c, and membership.c. */
+/* The parts of the daemon, for the two files that join them: broker.c, and startup.c. */
 #ifndef PENSTOCK_BROKER_BROKER_INTERNAL_H
 #define PENSTOCK_BROKER_BROKER_INTERNAL_H
 
 #include "broker/broker.h"
-#include "broker/http/admin.h"
+#include "broker/http/context.h"
 #include "broker/reconfig/config_rules.h"
 #include "broker/security/acl/acl_authorizer.h"
 #include "broker/server/cluster.h"
 #include "broker/server/health.h"
 #include "broker/server/metadata_home.h"
-#include "broker/server/network.h"
-#include "broker/server/replicas.h"
-#include "broker/txn/outside.h"
+#include "broker/server/replica_manager.h"
+#include "broker/server/socket_server.h"
+#include "broker/txn/marker_router.h"
 
 struct broker {
     struct broker_options *options;     /* in force */

@@ -1,6 +1,6 @@
 /* ApiVersions: the dispatch table, told to clients. */
 #include "broker/api/dispatch.h"
-#include "broker/api/login.h"
+#include "broker/api/sasl.h"
 #include "broker/request/call.h"
 #include "broker/request/forward.h"
 #include "broker/request/handlers.h"

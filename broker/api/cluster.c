@@ -1,6 +1,6 @@
 /* DescribeCluster, and the features ApiVersions tells. */
-#include "broker/request/api_metadata.h"
 #include "broker/request/handlers.h"
+#include "broker/request/lookup.h"
 #include "protocol/error_codes.h"
 
 #include "msg/api_versions.h"

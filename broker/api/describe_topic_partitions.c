@@ -1,7 +1,7 @@
 /* DescribeTopicPartitions: topics page by page, in the order of their names. */
-#include "broker/request/api_metadata.h"
 #include "broker/request/call_access.h"
 #include "broker/request/handlers.h"
+#include "broker/request/lookup.h"
 #include "protocol/error_codes.h"
 
 #include "msg/describe_topic_partitions.h"

@@ -2,7 +2,7 @@
 
 #include "broker/api/data/produce_round.h"
 #include "broker/api/kafka3_configs.h"
-#include "broker/api/login.h"
+#include "broker/api/sasl.h"
 #include "broker/request/call_access.h"
 #include "broker/request/change_log.h"
 #include "broker/request/forward.h"

@@ -1,10 +1,10 @@
 /* Metadata: brokers, topics, leaders; creates what is missing where that is asked for and allowed. */
-#include "broker/api/wished_topics.h"
+#include "broker/api/auto_create.h"
 #include "broker/options/options.h"
-#include "broker/request/api_metadata.h"
 #include "broker/request/call_access.h"
 #include "broker/request/change_log.h"
 #include "broker/request/handlers.h"
+#include "broker/request/lookup.h"
 #include "common/repeated.h"
 #include "protocol/error_codes.h"
 

@@ -1,10 +1,10 @@
 #include "broker/http/api_read.h"
 
-#include "broker/http/admin.h"
+#include "broker/http/context.h"
 #include "broker/metadata/metadata.h"
-#include "broker/request/api_env.h"
+#include "broker/request/env.h"
 #include "broker/security/authorizer.h"
-#include "common/text/json_out.h"
+#include "common/text/json_writer.h"
 #include "protocol/error_codes.h"
 
 #include <inttypes.h>

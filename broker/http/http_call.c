@@ -1,12 +1,12 @@
-#include "broker/http/admin.h"
+#include "broker/http/context.h"
 #include "broker/http/http_internal.h"
 #include "broker/http/http_quota.h"
 #include "broker/http/metrics_tls.h"
-#include "broker/request/api_env.h"
+#include "broker/request/env.h"
 #include "common/compress.h"
 #include "common/os/clock.h"
-#include "common/text/json.h"
-#include "common/text/metric_text.h"
+#include "common/text/json_escape.h"
+#include "common/text/prometheus.h"
 
 #include <event2/buffer.h>
 #include <event2/event.h>

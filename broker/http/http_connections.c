@@ -3,7 +3,7 @@
 #include "common/bug.h"
 #include "common/os/clock.h"
 #include "common/os/logger.h"
-#include "common/os/peer.h"
+#include "common/os/peer_address.h"
 
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>

@@ -9,7 +9,7 @@
 #include "broker/http/http_times.h"
 #include "broker/net/listen_sockets.h"
 #include "common/os/mailbox.h"
-#include "common/os/peer.h"
+#include "common/os/peer_address.h"
 #include "common/os/workers.h"
 
 #include <event2/http.h>

@@ -1,9 +1,9 @@
 #include "broker/http/http_quota.h"
 
-#include "broker/http/admin.h"
+#include "broker/http/context.h"
 #include "broker/http/http_internal.h"
 #include "broker/quota/quotas.h"
-#include "broker/request/api_env.h"
+#include "broker/request/env.h"
 #include "common/hashmap.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* From libevent's request to a running handler: guards, routing, and the pools of threads. */
-#include "broker/http/admin.h"
+#include "broker/http/context.h"
 #include "broker/http/http_guard.h"
 #include "broker/http/http_internal.h"
 #include "broker/http/http_quota.h"

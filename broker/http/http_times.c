@@ -1,6 +1,6 @@
 #include "broker/http/http_times.h"
 
-#include "common/text/metric_text.h"
+#include "common/text/prometheus.h"
 
 #include <stdatomic.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "broker/http/metrics_tls.h"
 
 #include "broker/security/certificates.h"
-#include "common/text/metric_text.h"
+#include "common/text/prometheus.h"
 
 struct expiry_family {
     const char *name;

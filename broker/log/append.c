@@ -2,8 +2,8 @@
 #include "broker/log/append.h"
 
 #include "broker/log/files/log_dir.h"
-#include "broker/log/landing.h"
 #include "broker/log/log_internal.h"
+#include "broker/log/write.h"
 #include "common/bug.h"
 
 #include <stdlib.h>

@@ -23,7 +23,7 @@ bool append_check(const struct log *log, const struct log_config *config, struct
 /* Nothing was appended, for this reason.  `text`: static; NULL: the outcome says it. */
 void append_refuse(struct log_append *append, enum append_outcome outcome, const char *text);
 
-/* ---- the steps of an append, for append.c and replicated.c.  All under the append_lock ---- */
+/* ---- the steps of an append, for append.c and append_replicated.c.  All under the append_lock ---- */
 
 /* Whether the batch, to be written there, belongs into a new segment; `joined` batches are on their way
  * already. */
@@ -32,7 +32,7 @@ bool append_roll_is_due(const struct log *log, const struct record_batch_info *i
 /* The active segment is open and takes this batch next: a new one where a roll is due. */
 MUST_CHECK enum pst_status append_make_room(struct log *log, const struct record_batch_info *info,
                                             int64_t base_offset);
-/* The batch that has landed (landing.h) becomes visible, and counts for its producer.  Whether flush.messages
+/* The batch that has landed (write.h) becomes visible, and counts for its producer.  Whether flush.messages
  * asks for a flush now. */
 bool append_publish(struct log *log, const struct append_batch *batch);
 /* So many were published. */

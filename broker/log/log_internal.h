@@ -10,7 +10,7 @@
 #include "broker/log/files/producer_state.h"
 #include "broker/log/files/segment.h"
 #include "broker/log/log.h"
-#include "broker/log/producer_marks.h"
+#include "broker/log/producer_checkpoints.h"
 #include "broker/log/window.h"
 #include "broker/log/zero_credit.h"
 #include "common/list.h"

@@ -3,7 +3,7 @@
  * Files change in an order that leaves a log at every step: what comes later goes first, and a new segment
  * begins only when all before it is as it shall be.  A crash in between leaves more than was asked for, and
  * the last segment of all is always verified then. */
-#include "broker/log/cut.h"
+#include "broker/log/truncation_plan.h"
 #include "common/os/logger.h"
 
 #include <errno.h>

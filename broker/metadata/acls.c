@@ -2,7 +2,7 @@
 #include "broker/metadata/acls.h"
 
 #include "broker/metadata/image/image_entries.h"
-#include "broker/metadata/md_local.h"
+#include "broker/metadata/local.h"
 #include "protocol/error_codes.h"
 
 #include "msg/access_control_entry_record.h"

@@ -1,7 +1,7 @@
 #include "broker/metadata/credentials.h"
 
 #include "broker/metadata/image/image_entries.h"
-#include "broker/metadata/md_local.h"
+#include "broker/metadata/local.h"
 #include "common/auth/scram.h"
 #include "protocol/error_codes.h"
 

@@ -1,6 +1,6 @@
 #include "broker/metadata/export.h"
 
-#include "broker/metadata/md_local.h"
+#include "broker/metadata/local.h"
 #include "protocol/record_batch_builder.h"
 
 #include "msg/fence_broker_record.h"

@@ -1,6 +1,6 @@
 #include "broker/metadata/metadata_internal.h"
 
-#include "broker/metadata/md_log.h"
+#include "broker/metadata/local_log.h"
 #include "common/bug.h"
 #include "common/os/delay_point.h"
 #include "protocol/error_codes.h"

@@ -1,4 +1,4 @@
-#include "broker/metadata/md_quorum.h"
+#include "broker/metadata/quorum.h"
 
 #include "common/os/logger.h"
 #include "protocol/record_batch_builder.h"

@@ -1,4 +1,4 @@
-#include "broker/metadata/md_quorum.h"
+#include "broker/metadata/quorum.h"
 
 #include "protocol/api.h"
 #include "protocol/error_codes.h"

@@ -1,6 +1,6 @@
 #include "broker/metadata/quorum_state.h"
 
-#include "broker/metadata/md_quorum.h"
+#include "broker/metadata/quorum.h"
 
 struct quorum_state quorum_state_of(struct metadata *md)
 {

@@ -5,7 +5,7 @@
 #ifndef PENSTOCK_BROKER_METADATA_QUORUM_TAIL_H
 #define PENSTOCK_BROKER_METADATA_QUORUM_TAIL_H
 
-#include "broker/metadata/image/md_batch.h"
+#include "broker/metadata/image/batch.h"
 #include "broker/metadata/image/snapshot_file.h"
 #include "common/list.h"
 #include "protocol/link/frame_ref.h"

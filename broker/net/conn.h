@@ -9,7 +9,7 @@
 #include "broker/net/frame_memory.h"
 #include "broker/net/loop.h"
 #include "common/buf.h"
-#include "common/os/peer.h"
+#include "common/os/peer_address.h"
 #include "common/os/workers.h"
 #include "common/status.h"
 

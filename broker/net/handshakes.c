@@ -3,7 +3,7 @@
 #include "broker/net/loop_internal.h"
 #include "common/buf.h"
 #include "common/os/logger.h"
-#include "common/os/peer.h"
+#include "common/os/peer_address.h"
 #include "common/str.h"
 
 #include <errno.h>

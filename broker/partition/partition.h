@@ -11,7 +11,7 @@
 
 #include "broker/log/log.h"
 #include "broker/log/log_fetch.h"
-#include "broker/partition/replication.h"
+#include "broker/partition/isr.h"
 #include "common/list.h"
 #include "common/str.h"
 #include "common/uuid.h"
@@ -343,9 +343,9 @@ struct partition_waiter {
     enum partition_view view; /* in: what it wants to see more of */
     void (*wake)(
         struct partition_waiter *waiter); /* any thread, under waiters_lock: must only post or flag */
-    /* For one that stays (broker/partition/watch.h), likewise; else NULL.  `note`: something else is new,
-     * which is worth telling, but no reason to wake anybody. `lose`: the partition goes away, the wait is
-     * over. */
+    /* For one that stays (broker/partition/change_set.h), likewise; else NULL.  `note`: something else is
+     * new, which is worth telling, but no reason to wake anybody. `lose`: the partition goes away, the wait
+     * is over. */
     void (*note)(struct partition_waiter *waiter);
     void (*lose)(struct partition_waiter *waiter);
 };

@@ -1,5 +1,5 @@
 /* What the files of a partition share: the log as it is served (partition.c), leading
- * (partition_leading.c), promises (partition_promises.c), following (partition_following.c). */
+ * (partition_leading.c), promises (partition_acks.c), following (partition_following.c). */
 #ifndef PENSTOCK_BROKER_PARTITION_PARTITION_INTERNAL_H
 #define PENSTOCK_BROKER_PARTITION_PARTITION_INTERNAL_H
 

@@ -14,8 +14,8 @@
 #define PENSTOCK_BROKER_PARTITION_PARTITION_READER_H
 
 #include "broker/net/loop.h"
+#include "broker/partition/change_set.h"
 #include "broker/partition/partition.h"
-#include "broker/partition/watch.h"
 #include "common/list.h"
 #include "common/os/mailbox.h"
 #include "common/os/workers.h"

@@ -70,13 +70,13 @@ int64_t peers_deadline_us(const struct peers *peers, int64_t timeout_ms);
 void peers_introduce_us(struct api_versions_request *body);                   /* a whole one */
 struct peer_broker *peers_find_broker(const struct peers *peers, int32_t id); /* NULL: not known */
 
-/* ---- access.c ---- */
+/* ---- security.c ---- */
 
 /* PST_INVALID and others: `messages` names the setting.  Thread: any, before the reactor runs. */
 MUST_CHECK enum pst_status peers_open_access(struct peers *peers, enum peer_kind kind, struct buf *messages);
 void peers_close_access(struct peers *peers);
 
-/* ---- peer_line.c ---- */
+/* ---- connection.c ---- */
 
 /* Sends it until request->deadline_us, and calls `ended` then. */
 void peer_line_submit(struct peer_line *line, struct peer_request *request);

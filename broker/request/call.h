@@ -14,7 +14,7 @@
 #include "broker/net/conn.h"
 #include "broker/partition/partition.h"
 #include "broker/quota/throttle.h"
-#include "broker/request/api_env.h"
+#include "broker/request/env.h"
 #include "broker/security/authorizer.h"
 #include "common/arena.h"
 #include "common/list.h"

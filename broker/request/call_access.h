@@ -1,4 +1,4 @@
-/* What the caller of a request may use, beside the ways to topics and partitions (call.h, api_metadata.h).
+/* What the caller of a request may use, beside the ways to topics and partitions (call.h, lookup.h).
  * Thread: any. */
 #ifndef PENSTOCK_BROKER_REQUEST_CALL_ACCESS_H
 #define PENSTOCK_BROKER_REQUEST_CALL_ACCESS_H

@@ -5,7 +5,7 @@
 #ifndef PENSTOCK_BROKER_REQUEST_LEADER_HINTS_H
 #define PENSTOCK_BROKER_REQUEST_LEADER_HINTS_H
 
-#include "broker/request/api_metadata.h"
+#include "broker/request/lookup.h"
 
 struct leader_node {
     int32_t id;

@@ -18,7 +18,7 @@ struct session {
     unsigned calls_exclusive; /* of rows without API_OVERLAP, or made so: at most 1 */
     uint16_t listener;
     bool open;           /* requests are served: the client has logged in, or need not */
-    struct login *login; /* login.h; NULL: its listener asks for none */
+    struct login *login; /* sasl.h; NULL: its listener asks for none */
     /* what the client says of itself, for operators; null: nothing yet */
     struct str client_id;
     struct str software;

@@ -10,7 +10,7 @@
 #include "broker/replication/fetchers.h"
 #include "broker/replication/isr_changes.h"
 #include "broker/replication/limits.h"
-#include "broker/request/api_env.h"
+#include "broker/request/env.h"
 
 #include <pthread.h>
 

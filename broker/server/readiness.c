@@ -3,7 +3,7 @@
 #include "broker/metadata/metadata.h"
 #include "broker/partition/partition.h"
 #include "broker/partition/registry.h"
-#include "broker/request/api_env.h"
+#include "broker/request/env.h"
 
 struct sync_search {
     const struct api_env *api;

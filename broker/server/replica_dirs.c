@@ -1,8 +1,8 @@
 #include "broker/server/replica_dirs.h"
 
 #include "broker/log/manager/log_manager.h"
+#include "broker/partition/leader_eligibility.h"
 #include "broker/partition/registry.h"
-#include "broker/partition/replica_marks.h"
 #include "broker/reconfig/option_rules.h"
 #include "broker/server/health.h"
 #include "common/os/logger.h"

@@ -1,5 +1,5 @@
 /* Keeps the metadata informed of the log directory of each replica (AssignReplicasToDirs), and of the
- * replicas that must not lead (replica_marks.h).
+ * replicas that must not lead (leader_eligibility.h).
  *
  * A pass compares what the metadata says with what it should say, and sends the difference.  Passes repeat
  * until there is none, so a failed request and a refused partition are both tried again.
@@ -9,7 +9,7 @@
 #define PENSTOCK_BROKER_SERVER_REPLICA_DIRS_H
 
 #include "broker/metadata/metadata.h"
-#include "broker/request/api_env.h"
+#include "broker/request/env.h"
 #include "common/os/workers.h"
 
 #include <stdatomic.h>

@@ -2,7 +2,7 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 
-#include "common/os/peer.h"
+#include "common/os/peer_address.h"
 #include "common/str.h"
 #include "protocol/error_codes.h"
 

@@ -3,7 +3,7 @@
 #define PENSTOCK_CLIENT_CLI_CONSUME_H
 
 #include "client/cli/core/cli.h"
-#include "client/cli/core/outlet.h"
+#include "client/cli/core/output_tracker.h"
 #include "client/cli/core/printer.h"
 
 /* A partition being read. */

@@ -1,5 +1,5 @@
 /* Offsets of the group: committing them, and asking where partitions are to begin. */
-#include "client/consumer/enrolment.h"
+#include "client/consumer/group_client.h"
 #include "client/core/missing.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"

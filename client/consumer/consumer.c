@@ -1,7 +1,7 @@
 /* The side of the consumer that gives records out. */
 #include "client/consumer/consumer.h"
 
-#include "client/consumer/enrolment.h"
+#include "client/consumer/group_client.h"
 #include "client/core/call.h"
 #include "client/core/monotonic_cond.h"
 #include "protocol/error_codes.h"

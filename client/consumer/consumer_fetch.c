@@ -1,7 +1,7 @@
 /* The side of the consumer that fetches: the reactor's thread only. */
 #include "client/consumer/consumer.h"
 
-#include "client/consumer/enrolment.h"
+#include "client/consumer/group_client.h"
 #include "msg/fetch.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"

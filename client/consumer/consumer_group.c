@@ -1,7 +1,7 @@
 /* The group as the application's thread meets it: subscribing, changes of the assignment, commits, leaving.
  */
 #include "client/consumer/consumer.h"
-#include "client/consumer/enrolment.h"
+#include "client/consumer/group_client.h"
 #include "client/core/call.h"
 #include "client/core/monotonic_cond.h"
 #include "client/core/result.h"

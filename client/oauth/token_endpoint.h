@@ -3,7 +3,7 @@
 #define PENSTOCK_CLIENT_OAUTH_TOKEN_ENDPOINT_H
 
 #include "common/http/http_client.h"
-#include "protocol/link/signin.h"
+#include "protocol/link/sasl.h"
 
 struct token_endpoint_settings { /* copied */
     const char *url;

@@ -4,7 +4,7 @@
 #define PENSTOCK_CLIENT_OAUTH_TOKENS_H
 
 #include "common/auth/jaas.h"
-#include "protocol/link/signin.h"
+#include "protocol/link/sasl.h"
 
 /* NULL, of all of these: out of memory. */
 

@@ -8,7 +8,7 @@
 #define PENSTOCK_CLIENT_PRODUCER_PRODUCER_H
 
 #include "client/core/client.h"
-#include "client/producer/lane.h"
+#include "client/producer/batch_queue.h"
 #include "client/producer/partitioner.h"
 #include "client/producer/transaction.h"
 

@@ -1,7 +1,7 @@
 #include "common/os/logger.h"
 
 #include "common/bug.h"
-#include "common/text/json.h"
+#include "common/text/json_escape.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -10,7 +10,7 @@
 #include "common/auth/tls.h"
 #include "protocol/link/exchange.h"
 #include "protocol/link/reactor.h"
-#include "protocol/link/signin.h"
+#include "protocol/link/sasl.h"
 
 /* The longest answer.  A fetch may ask for this much, and a large batch is not cut. */
 #define RESPONSE_BYTES_MAX (INT32_MAX - 1)

@@ -4,8 +4,8 @@
 
 #include "common/os/congestion.h"
 #include "protocol/link/channel.h"
-#include "protocol/link/handshake.h"
 #include "protocol/link/resolver.h"
+#include "protocol/link/tls_handshake.h"
 #include "protocol/link/versions.h"
 
 #define REQUEST_HEAD_MAX   (64u * 1024u * 1024u)

@@ -8,7 +8,7 @@
 #include "common/heap.h"
 #include "common/os/clock.h"
 #include "common/os/mailbox.h"
-#include "protocol/link/aside.h"
+#include "protocol/link/blocking_task.h"
 
 #include <pthread.h>
 

@@ -4,7 +4,7 @@
 #ifndef PENSTOCK_PROTOCOL_LINK_RESOLVER_H
 #define PENSTOCK_PROTOCOL_LINK_RESOLVER_H
 
-#include "protocol/link/aside.h"
+#include "protocol/link/blocking_task.h"
 
 #include <netdb.h>
 #include <stdint.h>

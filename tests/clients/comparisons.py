@@ -18,7 +18,7 @@ def differ(what, lines):
 
 
 def answers(suite):
-    """The record that test_answers.py uses is what Kafka says today, and Penstock says the same."""
+    """The record that test_responses.py uses is what Kafka says today, and Penstock says the same."""
     INSTALL["java"]()
     kafka, broker = Kafka(os.path.join(suite.scratch, "kafka")), suite.broker()
     found = {}

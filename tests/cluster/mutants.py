@@ -41,23 +41,23 @@ MUTANTS = {
         "*ret_promise = partition_promise_of(&append); ret_promise->replicated &= %s;" % HAS_FOLLOWERS,
         LOSS + "|was aborted|transaction is open|read_committed returns"),
     "coordinators get a new image late": Mutant(
-        "new_topics", "broker/membership.c", "metadata_subscribe_early(", "metadata_subscribe(", "read_committed returns"),
+        "new_topics", "broker/startup.c", "metadata_subscribe_early(", "metadata_subscribe(", "read_committed returns"),
     "a restart keeps its incarnation": Mutant(
-        "outage_old_disk", "broker/metadata/quorum_member.c", "member->incarnation = uuid_random();",
+        "outage_old_disk", "broker/metadata/quorum_lifecycle.c", "member->incarnation = uuid_random();",
         "member->incarnation = (struct uuid){{1, (uint8_t)member->settings.node_id}};", LOSS,
         ("body->want_shut_down = member->is_leaving;", "body->want_fence |= member->is_leaving;")),  # else it could never come back
     "a new disk stays empty": Mutant(
         "empty_disk", "broker/log/manager/log_loading.c", "return manager->env.replicated && log_manager_is_complete(manager);", "return false;",
         "to be in sync"),
     "a clean shutdown counts although the logs are shorter": Mutant(
-        "outage_damaged_after_stop", "broker/server/replicas.c", "if (loss == LOG_LOSS_NONE ||", "if (true ||", LOSS),
+        "outage_damaged_after_stop", "broker/server/replica_manager.c", "if (loss == LOG_LOSS_NONE ||", "if (true ||", LOSS),
     "a clean shutdown counts although partitions are missing": Mutant(
-        "outage_removed_partitions", "broker/server/replicas.c", "if (loss == LOG_LOSS_NONE ||",
+        "outage_removed_partitions", "broker/server/replica_manager.c", "if (loss == LOG_LOSS_NONE ||",
         "if (loss == LOG_LOSS_NONE || loss == LOG_LOSS_FOLDER ||", LOSS),
     "a replica leads although it cannot be opened": Mutant(
-        "outage_unreadable_partitions", "broker/partition/replica_marks.c", "if (condition->is_unopened)", "if (false)", "cannot open"),
+        "outage_unreadable_partitions", "broker/partition/leader_eligibility.c", "if (condition->is_unopened)", "if (false)", "cannot open"),
     "a leader with a full disk stays": Mutant(
-        "full_disk", "broker/partition/replica_marks.c", "(!condition->is_full && !condition->is_damaged)", "!condition->is_damaged", "are full"),
+        "full_disk", "broker/partition/leader_eligibility.c", "(!condition->is_full && !condition->is_damaged)", "!condition->is_damaged", "are full"),
     "a damaged batch is not repaired": Mutant(
         "damaged_batch", "broker/api/data/fetch.c", "log_suspect(log, part->want->offset, false);", "", "the repair of"),
 }

@@ -7,7 +7,7 @@
 #include "broker/metadata/image/image.h"
 #include "broker/metadata/metadata.h"
 #include "broker/peers/peers.h"
-#include "broker/request/api_env.h"
+#include "broker/request/env.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
 

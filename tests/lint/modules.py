@@ -25,13 +25,13 @@ PARTS = {
     "broker/request/session.h": "broker/request/call.h",
     "broker/log/files/listing.h": "broker/log/files/segment.h",
     "broker/metadata/image/image_entries.h": "broker/metadata/image/image.h",
-    "broker/metadata/md_local.h": "broker/metadata/metadata.h",
-    "broker/metadata/md_quorum.h": "broker/metadata/metadata.h",
+    "broker/metadata/local.h": "broker/metadata/metadata.h",
+    "broker/metadata/quorum.h": "broker/metadata/metadata.h",
     "client/cli/core/cli_read.c": "client/cli/core/cli.c",
     "client/cli/core/cli_settings.c": "client/cli/core/cli.c",
     "client/cli/core/connect.c": "client/cli/core/cli.c",
     "client/consumer/cursor.h": "client/consumer/consumer.h",
-    "client/consumer/enrolment.h": "client/consumer/consumer.h",
+    "client/consumer/group_client.h": "client/consumer/consumer.h",
     "client/producer/transaction.h": "client/producer/producer.h",
 }
 

@@ -6,7 +6,7 @@
 #ifndef PENSTOCK_TESTS_SIM_MODEL_CONTROLLER_H
 #define PENSTOCK_TESTS_SIM_MODEL_CONTROLLER_H
 
-#include "broker/partition/replication.h"
+#include "broker/partition/isr.h"
 
 #define MODEL_BROKERS_MAX  5
 #define MODEL_VERSIONS_MAX 4096

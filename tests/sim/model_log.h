@@ -4,7 +4,7 @@
 #define PENSTOCK_TESTS_SIM_MODEL_LOG_H
 
 #include "broker/log/files/epoch_cache.h"
-#include "broker/partition/replication.h"
+#include "broker/partition/isr.h"
 #include "tests/sim/dice.h"
 
 #define MODEL_RECORDS_MAX 4096

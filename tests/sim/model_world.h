@@ -33,7 +33,7 @@ struct model_line {
     int64_t wait_until_ms;
 };
 
-/* What a leader's fetch session has of a follower (broker/partition/watch.h). */
+/* What a leader's fetch session has of a follower (broker/partition/change_set.h). */
 struct model_watched {
     bool quiet; /* nothing has happened since it said this: the leader does not look at it */
     struct follower_fetch said;

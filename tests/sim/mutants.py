@@ -44,7 +44,7 @@ REPLICATION_MISTAKES = {
 }
 # what is wrong: the simulation, the source file, how it is written, and how it is written wrongly
 MISTAKES = {
-    **{mistake: ("test_replication", "broker/partition/replication.c", *change) for mistake, change in REPLICATION_MISTAKES.items()},
+    **{mistake: ("test_replication", "broker/partition/isr.c", *change) for mistake, change in REPLICATION_MISTAKES.items()},
     "a flush skips a leader's mapped segment": (
         "test_crash_log", "broker/log/flusher.c", "fd >= 0 && log->env.files->fdatasync", "fd >= 0 && !log_is_mapped(log) && log->env.files->fdatasync"),
     "a flush skips a follower's mapped segment": (

@@ -1,13 +1,13 @@
 #include "broker/admin/metrics/metrics_dirs.h"
 
 #include "broker/log/files/log_dir.h"
-#include "broker/log/landing.h"
 #include "broker/log/manager/cleaner.h"
 #include "broker/log/manager/log_manager.h"
 #include "broker/log/window_budget.h"
+#include "broker/log/write.h"
 #include "common/meter/histogram.h"
 #include "common/os/transport.h"
-#include "common/text/metric_text.h"
+#include "common/text/prometheus.h"
 
 #include <stdio.h>
 

@@ -1,8 +1,8 @@
 #include "broker/admin/metrics/metrics_groups.h"
 
-#include "broker/request/api_env.h"
+#include "broker/request/env.h"
 #include "common/os/clock.h"
-#include "common/text/metric_text.h"
+#include "common/text/prometheus.h"
 
 /* ---- by group ---- */
 

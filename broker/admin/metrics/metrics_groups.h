@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_BROKER_ADMIN_METRICS_METRICS_GROUPS_H
 #define PENSTOCK_BROKER_ADMIN_METRICS_METRICS_GROUPS_H
 
-#include "broker/admin/stats/group_look.h"
+#include "broker/admin/stats/lag_snapshot.h"
 
 /* By group and topic.  May read from the disk how old records are. */
 void metrics_write_groups(const struct group_look *look, struct buf *to);

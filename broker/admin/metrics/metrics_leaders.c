@@ -2,8 +2,8 @@
 
 #include "broker/admin/stats/replica_facts.h"
 #include "broker/metadata/metadata.h"
-#include "broker/request/api_env.h"
-#include "common/text/metric_text.h"
+#include "broker/request/env.h"
+#include "common/text/prometheus.h"
 
 enum leader_metric { LEADER, IS_PREFERRED, REPLICAS, IN_SYNC, IS_UNDER_REPLICATED, LEADER_METRIC_COUNT };
 

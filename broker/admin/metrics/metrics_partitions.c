@@ -1,11 +1,11 @@
 #include "broker/admin/metrics/metrics_partitions.h"
 
-#include "broker/http/admin.h"
+#include "broker/http/context.h"
 #include "broker/log/manager/log_manager.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/registry.h"
-#include "broker/request/api_env.h"
-#include "common/text/metric_text.h"
+#include "broker/request/env.h"
+#include "common/text/prometheus.h"
 
 #include <stdlib.h>
 

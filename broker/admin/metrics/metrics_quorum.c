@@ -1,7 +1,7 @@
 #include "broker/admin/metrics/metrics_quorum.h"
 
 #include "broker/metadata/quorum_state.h"
-#include "common/text/metric_text.h"
+#include "common/text/prometheus.h"
 
 void metrics_write_quorum(struct metadata *md, struct buf *to)
 {

@@ -6,8 +6,8 @@
 #include "broker/partition/registry.h"
 #include "broker/peers/peers.h"
 #include "broker/replication/limits.h"
-#include "broker/request/api_env.h"
-#include "common/text/metric_text.h"
+#include "broker/request/env.h"
+#include "common/text/prometheus.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>

@@ -1,14 +1,14 @@
 #include "broker/admin/rest/api_cluster.h"
 
 #include "broker/admin/stats/replica_facts.h"
-#include "broker/http/admin.h"
 #include "broker/http/api_read.h"
-#include "broker/http/ask.h"
+#include "broker/http/context.h"
+#include "broker/http/local_client.h"
 #include "broker/metadata/metadata.h"
 #include "broker/options/listeners.h"
 #include "broker/partition/registry.h"
-#include "broker/request/api_env.h"
-#include "common/text/json_out.h"
+#include "broker/request/env.h"
+#include "common/text/json_writer.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 

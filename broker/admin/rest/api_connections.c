@@ -1,12 +1,12 @@
 #include "broker/admin/rest/api_connections.h"
 
-#include "broker/http/admin.h"
 #include "broker/http/api_read.h"
+#include "broker/http/context.h"
 #include "broker/net/conn.h"
 #include "broker/request/session.h"
 #include "broker/security/audit.h"
-#include "broker/server/network.h"
-#include "common/text/json_out.h"
+#include "broker/server/socket_server.h"
+#include "common/text/json_writer.h"
 
 #include <inttypes.h>
 #include <semaphore.h>

@@ -1,13 +1,13 @@
 /* /api/v1/dirs: what lies in which log directory. */
 #include "broker/admin/rest/api_overview.h"
 #include "broker/admin/stats/topic_facts.h"
-#include "broker/http/admin.h"
 #include "broker/http/api_read.h"
+#include "broker/http/context.h"
 #include "broker/log/files/log_dir.h"
 #include "broker/log/manager/log_manager.h"
 #include "broker/metadata/metadata.h"
-#include "broker/request/api_env.h"
-#include "common/text/json_out.h"
+#include "broker/request/env.h"
+#include "common/text/json_writer.h"
 
 #define TOPICS_SHOWN 20
 

@@ -2,12 +2,12 @@
 
 #include "broker/admin/search/record_json.h"
 #include "broker/admin/search/record_scan.h"
-#include "broker/http/admin.h"
 #include "broker/http/api_read.h"
+#include "broker/http/context.h"
 #include "broker/options/options.h"
 #include "broker/partition/registry.h"
-#include "broker/request/api_env.h"
-#include "common/text/json_out.h"
+#include "broker/request/env.h"
+#include "common/text/json_writer.h"
 
 #define SHOWN_BYTES  65536u /* of a key, a value or a header */
 #define INFLATED_MAX (256u << 20)

@@ -4,11 +4,11 @@
 #include "broker/admin/search/bookmarks.h"
 #include "broker/admin/search/search.h"
 #include "broker/admin/stats/topic_facts.h"
-#include "broker/http/admin.h"
 #include "broker/http/api_read.h"
+#include "broker/http/context.h"
 #include "broker/metadata/image/image.h"
 #include "broker/partition/registry.h"
-#include "broker/request/api_env.h"
+#include "broker/request/env.h"
 
 #define VALUE_BYTES     4096
 #define VALUE_BYTES_MAX (1 << 20)

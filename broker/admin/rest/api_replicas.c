@@ -1,13 +1,13 @@
 #include "broker/admin/rest/api_replicas.h"
 
 #include "broker/admin/stats/replica_facts.h"
-#include "broker/http/admin.h"
 #include "broker/http/api_read.h"
+#include "broker/http/context.h"
 #include "broker/metadata/metadata.h"
 #include "broker/options/options.h"
 #include "broker/partition/registry.h"
-#include "broker/request/api_env.h"
-#include "common/text/json_out.h"
+#include "broker/request/env.h"
+#include "common/text/json_writer.h"
 
 #define LOST_DIRECTORY 2
 

@@ -2,13 +2,13 @@
 
 #include "broker/admin/rest/retention_plan.h"
 #include "broker/admin/rest/topic_defaults.h"
-#include "broker/http/admin.h"
 #include "broker/http/api_read.h"
-#include "broker/http/ask.h"
+#include "broker/http/context.h"
+#include "broker/http/local_client.h"
 #include "broker/metadata/image/image.h"
 #include "broker/options/options.h"
-#include "broker/request/api_env.h"
-#include "common/text/json_out.h"
+#include "broker/request/env.h"
+#include "common/text/json_writer.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 

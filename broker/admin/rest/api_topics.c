@@ -2,13 +2,13 @@
 
 #include "broker/admin/stats/series.h"
 #include "broker/admin/stats/topic_facts.h"
-#include "broker/http/admin.h"
 #include "broker/http/api_read.h"
-#include "broker/http/ask.h"
+#include "broker/http/context.h"
+#include "broker/http/local_client.h"
 #include "broker/metadata/metadata.h"
-#include "broker/request/api_env.h"
+#include "broker/request/env.h"
 #include "broker/security/authorizer.h"
-#include "common/text/json_out.h"
+#include "common/text/json_writer.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 

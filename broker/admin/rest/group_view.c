@@ -1,7 +1,7 @@
 #include "broker/admin/rest/group_view.h"
 
 #include "broker/http/api_read.h"
-#include "broker/http/ask.h"
+#include "broker/http/local_client.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 

@@ -1,11 +1,11 @@
 #include "broker/admin/rest/retention_plan.h"
 
 #include "broker/admin/stats/topic_facts.h"
-#include "broker/http/admin.h"
+#include "broker/http/context.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/topic_config.h"
-#include "broker/request/api_env.h"
-#include "common/text/json_out.h"
+#include "broker/request/env.h"
+#include "common/text/json_writer.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,11 +1,11 @@
 #include "broker/admin/rest/topic_defaults.h"
 
 #include "broker/api/admin/config_entries.h"
-#include "broker/http/admin.h"
+#include "broker/http/context.h"
 #include "broker/http/http_call.h"
 #include "broker/options/options.h"
 #include "broker/partition/topic_config.h"
-#include "broker/request/api_env.h"
+#include "broker/request/env.h"
 
 #include <semaphore.h>
 

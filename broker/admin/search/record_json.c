@@ -1,7 +1,7 @@
 #include "broker/admin/search/record_json.h"
 
 #include "common/base64.h"
-#include "common/text/json_out.h"
+#include "common/text/json_writer.h"
 
 #define SCHEMA_ID_BYTES 5u
 

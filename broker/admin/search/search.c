@@ -3,13 +3,13 @@
 #include "broker/admin/search/bookmarks.h"
 #include "broker/admin/search/record_json.h"
 #include "broker/admin/search/search_turns.h"
-#include "broker/http/admin.h"
 #include "broker/http/api_read.h"
+#include "broker/http/context.h"
 #include "broker/metadata/metadata.h"
 #include "broker/options/options.h"
 #include "broker/partition/registry.h"
-#include "broker/request/api_env.h"
-#include "common/text/json_out.h"
+#include "broker/request/env.h"
+#include "common/text/json_writer.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #include "broker/admin/stats/record_age.h"
 #include "broker/metadata/image/image.h"
 #include "broker/partition/registry.h"
-#include "broker/request/api_env.h"
+#include "broker/request/env.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>

@@ -8,8 +8,8 @@
 #include "broker/metadata/metadata.h"
 #include "broker/metadata/quorum_state.h"
 #include "broker/partition/registry.h"
-#include "broker/request/api_env.h"
-#include "common/text/metric_text.h"
+#include "broker/request/env.h"
+#include "common/text/prometheus.h"
 
 #define FAILING_STEPS 6 /* of the series, in which requests have failed without a pause */
 

@@ -1,6 +1,6 @@
 #include "broker/admin/stats/lag_series.h"
 
-#include "broker/admin/stats/group_look.h"
+#include "broker/admin/stats/lag_snapshot.h"
 #include "common/hashmap.h"
 
 #include <math.h>

@@ -3,7 +3,7 @@
 #include "broker/metadata/image/image.h"
 #include "broker/metadata/metadata.h"
 #include "broker/peers/peers.h"
-#include "broker/request/api_env.h"
+#include "broker/request/env.h"
 #include "common/arena.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"

@@ -1,7 +1,7 @@
 /* DescribeAcls, CreateAcls, DeleteAcls.  Texts are Kafka's. */
 #include "broker/metadata/acls.h"
-#include "broker/request/api_metadata.h"
 #include "broker/request/handlers.h"
+#include "broker/request/lookup.h"
 #include "broker/request/session.h"
 #include "protocol/error_codes.h"
 

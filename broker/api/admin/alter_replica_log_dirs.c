@@ -1,5 +1,5 @@
 /* AlterReplicaLogDirs: begins moves between log directories; DescribeLogDirs shows them.  Thread: control. */
-#include "broker/partition/replica_moves.h"
+#include "broker/partition/dir_moves.h"
 #include "broker/request/call_access.h"
 #include "broker/request/handlers.h"
 #include "broker/security/audit.h"

@@ -3,8 +3,8 @@
 #include "broker/api/admin/config_entries.h"
 #include "broker/api/admin/config_resource.h"
 #include "broker/partition/topic_config.h"
-#include "broker/request/api_metadata.h"
 #include "broker/request/handlers.h"
+#include "broker/request/lookup.h"
 #include "protocol/error_codes.h"
 
 #include "msg/describe_configs.h"

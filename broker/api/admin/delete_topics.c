@@ -1,8 +1,8 @@
 /* DeleteTopics: metadata intents and their outcomes.  Thread: control. */
 #include "broker/options/options.h"
-#include "broker/request/api_metadata.h"
 #include "broker/request/call_access.h"
 #include "broker/request/handlers.h"
+#include "broker/request/lookup.h"
 #include "broker/request/sliced.h"
 #include "common/repeated.h"
 #include "protocol/error_codes.h"

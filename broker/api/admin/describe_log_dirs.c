@@ -1,7 +1,7 @@
 /* DescribeLogDirs: what lies where, and how much room there is.  Thread: a worker. */
 #include "broker/log/files/log_dir.h"
 #include "broker/log/manager/log_manager.h"
-#include "broker/partition/replica_moves.h"
+#include "broker/partition/dir_moves.h"
 #include "broker/request/call.h"
 #include "broker/request/handlers.h"
 #include "protocol/error_codes.h"

@@ -1,6 +1,6 @@
 /* ListConfigResources: what has, or may have, settings of its own. */
-#include "broker/request/api_metadata.h"
 #include "broker/request/handlers.h"
+#include "broker/request/lookup.h"
 #include "protocol/error_codes.h"
 
 #include "msg/list_config_resources.h"

@@ -1,8 +1,8 @@
 /* What a KRaft controller answers: DescribeQuorum, UpdateFeatures, UnregisterBroker.  This node is its own.
  */
-#include "broker/request/api_metadata.h"
 #include "broker/request/call_access.h"
 #include "broker/request/handlers.h"
+#include "broker/request/lookup.h"
 #include "protocol/error_codes.h"
 
 #include "msg/describe_quorum.h"

@@ -1,8 +1,8 @@
 /* DescribeClientQuotas, AlterClientQuotas.  Texts are Kafka's. */
 #include "broker/metadata/quotas.h"
-#include "broker/request/api_metadata.h"
 #include "broker/request/call_access.h"
 #include "broker/request/handlers.h"
+#include "broker/request/lookup.h"
 #include "common/repeated.h"
 #include "protocol/error_codes.h"
 

@@ -1,8 +1,8 @@
 /* ElectLeaders, AlterPartitionReassignments, ListPartitionReassignments: who leads and who has a replica.
  * With one node there is little to choose, and these say so as Kafka would. */
-#include "broker/request/api_metadata.h"
 #include "broker/request/call_access.h"
 #include "broker/request/handlers.h"
+#include "broker/request/lookup.h"
 #include "protocol/error_codes.h"
 
 #include "msg/alter_partition_reassignments.h"

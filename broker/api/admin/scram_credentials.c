@@ -1,7 +1,7 @@
 /* Who has a password, how often it is hashed, and another one. */
 #include "broker/metadata/credentials.h"
-#include "broker/request/api_metadata.h"
 #include "broker/request/handlers.h"
+#include "broker/request/lookup.h"
 #include "common/auth/scram.h"
 #include "common/repeated.h"
 #include "protocol/error_codes.h"

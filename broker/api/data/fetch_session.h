@@ -11,7 +11,7 @@
 #ifndef PENSTOCK_BROKER_API_DATA_FETCH_SESSION_H
 #define PENSTOCK_BROKER_API_DATA_FETCH_SESSION_H
 
-#include "broker/partition/watch.h"
+#include "broker/partition/change_set.h"
 #include "common/arena.h"
 #include "common/os/clock.h"
 #include "common/status.h"

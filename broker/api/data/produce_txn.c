@@ -2,7 +2,7 @@
 
 #include "broker/options/options.h"
 #include "broker/partition/registry.h"
-#include "broker/txn/txn_ask.h"
+#include "broker/txn/add_partitions.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch.h"
 

@@ -2,9 +2,9 @@
 #include "broker/api/txn/txns_batch.h"
 #include "broker/group/core/table.h"
 #include "broker/options/options.h"
-#include "broker/request/api_metadata.h"
 #include "broker/request/coordinator_call.h"
 #include "broker/request/handlers.h"
+#include "broker/request/lookup.h"
 #include "broker/txn/requests.h"
 #include "protocol/error_codes.h"
 

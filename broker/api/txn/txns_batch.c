@@ -2,7 +2,7 @@
  * clients that write to them. */
 #include "broker/api/txn/txns_batch.h"
 #include "broker/coordinator/coordinator.h"
-#include "broker/request/api_metadata.h"
+#include "broker/request/lookup.h"
 #include "broker/request/refusals.h"
 #include "broker/txn/requests.h"
 #include "protocol/error_codes.h"

@@ -3,7 +3,7 @@
  * there is no leader. */
 #include "broker/group/classic/classic.h"
 #include "broker/group/consumer/consumer.h"
-#include "broker/group/consumer/embedded.h"
+#include "broker/group/consumer/consumer_protocol.h"
 #include "broker/options/options.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"

@@ -2,7 +2,7 @@
  * joins a classic group, and when the last one leaves a consumer group. */
 #include "broker/group/classic/classic.h"
 #include "broker/group/consumer/consumer.h"
-#include "broker/group/consumer/embedded.h"
+#include "broker/group/consumer/consumer_protocol.h"
 #include "broker/options/options.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"

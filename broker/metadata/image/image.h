@@ -2,7 +2,7 @@
  *
  * Any thread may read an image it holds.  A new image shares everything that did not change with the one
  * before: topics, partitions and configurations are immutable entries with reference counts, the tables are
- * persistent tries (shared_map.h), so a change costs the depth of a trie, not the number of topics.
+ * persistent tries (persistent_map.h), so a change costs the depth of a trie, not the number of topics.
  *
  * Pointers taken from an image are valid while the image is held. */
 #ifndef PENSTOCK_BROKER_METADATA_IMAGE_IMAGE_H

@@ -4,7 +4,7 @@
 #define PENSTOCK_BROKER_METADATA_IMAGE_IMAGE_ENTRIES_H
 
 #include "broker/metadata/image/image.h"
-#include "common/shared_map.h"
+#include "common/persistent_map.h"
 
 /* A record we store without acting on it (ACLs, SCRAM, quotas, tokens, controllers), so that snapshots keep
  * it. */

@@ -5,8 +5,8 @@
 #ifndef PENSTOCK_BROKER_METADATA_IMAGE_REPLAY_H
 #define PENSTOCK_BROKER_METADATA_IMAGE_REPLAY_H
 
+#include "broker/metadata/image/batch.h"
 #include "broker/metadata/image/image_change.h"
-#include "broker/metadata/image/md_batch.h"
 
 struct replay {
     struct image_change change;

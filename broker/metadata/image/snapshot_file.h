@@ -4,7 +4,7 @@
 #ifndef PENSTOCK_BROKER_METADATA_IMAGE_SNAPSHOT_FILE_H
 #define PENSTOCK_BROKER_METADATA_IMAGE_SNAPSHOT_FILE_H
 
-#include "broker/metadata/image/md_batch.h"
+#include "broker/metadata/image/batch.h"
 #include "common/os/file_ops.h"
 
 #include <stdint.h>

@@ -7,7 +7,7 @@
 #define PENSTOCK_BROKER_SECURITY_ACL_ACL_INDEX_H
 
 #include "broker/security/principal.h"
-#include "common/shared_map.h"
+#include "common/persistent_map.h"
 #include "protocol/acl.h"
 
 #include <stdatomic.h>

@@ -6,7 +6,7 @@
 #include "common/os/clock.h"
 #include "protocol/error_codes.h"
 #include "tests/sim/crash_disk.h"
-#include "tests/support/intents.h"
+#include "tests/support/metadata_operations.h"
 #include "tests/support/temp_dir.h"
 
 #include <setjmp.h>

@@ -1,6 +1,6 @@
 /* Several brokers replicate one partition while everything breaks: whatever was acknowledged stays.
  *
- * The rules are the broker's (broker/partition/replication.h); clock, network, disks and the controller are
+ * The rules are the broker's (broker/partition/isr.h); clock, network, disks and the controller are
  * models.  All decisions by dice: the printed seed repeats a run. */
 #include "tests/sim/model_world.h"
 

@@ -1,10 +1,10 @@
 /* API handlers that block do not delay health checks, metrics or record searches. */
 #include "broker/admin/routes.h"
-#include "broker/http/admin.h"
+#include "broker/http/context.h"
 #include "broker/http/http.h"
 #include "broker/http/http_call.h"
 #include "broker/options/listeners.h"
-#include "broker/request/api_env.h"
+#include "broker/request/env.h"
 
 #include <arpa/inet.h>
 #include <poll.h>

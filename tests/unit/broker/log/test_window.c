@@ -1,7 +1,7 @@
 /* Appends through the window of a log: when it is mapped, how large it is, and when it is given back. */
-#include "broker/log/landing.h"
 #include "broker/log/log_internal.h"
 #include "broker/log/window_budget.h"
+#include "broker/log/write.h"
 #include "protocol/record_batch.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/temp_dir.h"

@@ -2,7 +2,7 @@
 #include "broker/metadata/acls.h"
 
 #include "protocol/error_codes.h"
-#include "tests/support/intents.h"
+#include "tests/support/metadata_operations.h"
 #include "tests/support/temp_dir.h"
 
 #include <setjmp.h>

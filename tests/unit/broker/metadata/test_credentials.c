@@ -3,7 +3,7 @@
 #include "broker/offline_credentials.h"
 #include "common/auth/scram.h"
 #include "protocol/error_codes.h"
-#include "tests/support/intents.h"
+#include "tests/support/metadata_operations.h"
 #include "tests/support/temp_dir.h"
 
 #include "msg/user_scram_credential_record.h"

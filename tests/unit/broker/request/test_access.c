@@ -1,11 +1,11 @@
 /* What a caller may use: the dispatch table's word on it, and the ways to topics. */
 #include "broker/api/dispatch.h"
 #include "broker/partition/registry.h"
-#include "broker/request/api_metadata.h"
 #include "broker/request/call_access.h"
+#include "broker/request/lookup.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "tests/support/intents.h"
+#include "tests/support/metadata_operations.h"
 #include "tests/support/temp_dir.h"
 
 #include <setjmp.h>

@@ -4,7 +4,7 @@
 #include "broker/request/forward.h"
 #include "broker/request/handlers.h"
 #include "protocol/error_codes.h"
-#include "tests/support/intents.h"
+#include "tests/support/metadata_operations.h"
 #include "tests/support/temp_dir.h"
 
 #include "msg/create_partitions.h"

@@ -4,7 +4,7 @@
 #include "broker/server/health.h"
 #include "broker/server/replica_dirs.h"
 #include "protocol/error_codes.h"
-#include "tests/support/intents.h"
+#include "tests/support/metadata_operations.h"
 #include "tests/support/quiet_manager.h"
 
 static const struct metadata_provider *real;

@@ -3,7 +3,7 @@
 #include "broker/options/options.h"
 #include "broker/partition/registry.h"
 #include "broker/request/call.h"
-#include "broker/txn/outside.h"
+#include "broker/txn/marker_router.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch_builder.h"
 #include "tests/support/log_fixture.h"

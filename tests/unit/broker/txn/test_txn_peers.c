@@ -2,11 +2,11 @@
  */
 #include "broker/metadata/metadata_internal.h"
 #include "broker/peers/peers.h"
-#include "broker/txn/marker_post.h"
-#include "broker/txn/txn_ask.h"
+#include "broker/txn/add_partitions.h"
+#include "broker/txn/marker_sender.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
-#include "tests/support/intents.h"
+#include "tests/support/metadata_operations.h"
 #include "tests/support/temp_dir.h"
 
 #include "msg/add_partitions_to_txn.h"

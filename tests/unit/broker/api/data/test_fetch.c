@@ -5,8 +5,8 @@
 #include "broker/partition/registry.h"
 #include "protocol/error_codes.h"
 #include "tests/support/api_stage.h"
-#include "tests/support/intents.h"
 #include "tests/support/log_fixture.h"
+#include "tests/support/metadata_operations.h"
 #include "tests/support/temp_dir.h"
 
 #include "msg/fetch.h"

@@ -1,6 +1,6 @@
 /* Groups in which some members speak the classic protocol and some the consumer protocol. */
 #include "broker/group/consumer/consumer.h"
-#include "broker/group/consumer/embedded.h"
+#include "broker/group/consumer/consumer_protocol.h"
 #include "broker/group/group_requests.h"
 #include "protocol/error_codes.h"
 #include "tests/support/group_readers.h"

@@ -2,8 +2,8 @@
 #include "broker/metadata/credentials.h"
 #include "broker/security/sasl/sasl_plain.h"
 #include "broker/security/sasl/sasl_scram.h"
-#include "tests/support/intents.h"
 #include "tests/support/lines.h"
+#include "tests/support/metadata_operations.h"
 #include "tests/support/temp_dir.h"
 
 #include <jansson.h>

@@ -1,0 +1,150 @@
+#include "broker/admin/rest/group_offsets.h"
+
+#include "broker/group/assigned.h"
+#include "broker/group/group_snapshot.h"
+#include "broker/http/api_read.h"
+#include "broker/http/context.h"
+#include "broker/http/local_client.h"
+#include "broker/metadata/image/image.h"
+#include "broker/request/env.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+#include "msg/offset_fetch.h"
+
+#define GROUPS_AT_A_TIME 200 /* of one request to the coordinator, which others wait for */
+
+static bool keep_group(struct http_call *call, const struct offset_fetch_response_group *group,
+                       struct group_places *ret)
+{
+    size_t count = 0;
+
+    *ret = (struct group_places){.error = group->error_code, .total = LAG_TOTAL_INIT};
+    for (int32_t i = 0; i < group->topics_count; i++)
+        count += (size_t)group->topics[i].partitions_count;
+    ret->at = arena_array(call->arena, count, sizeof *ret->at);
+    for (int32_t i = 0; i < group->topics_count && ret->at != NULL; i++) {
+        const struct offset_fetch_response_topics *topic = &group->topics[i];
+
+        for (int32_t j = 0; j < topic->partitions_count; j++)
+            ret->at[ret->count++] =
+                (struct group_place){.topic = topic->name,
+                                     .partition = topic->partitions[j].partition_index,
+                                     .offsets.committed = topic->partitions[j].committed_offset};
+    }
+    return ret->at != NULL;
+}
+
+bool group_places_list(struct http_call *call, const struct str *groups, int32_t count,
+                       struct group_places *ret)
+{
+    struct offset_fetch_request request;
+    struct offset_fetch_response response;
+    bool kept = true;
+
+    message_init(&offset_fetch_request_schema, &request);
+    request.groups = arena_array(call->arena, (size_t)count, sizeof *request.groups);
+    if (request.groups == NULL) {
+        api_no_memory(call);
+        return false;
+    }
+    request.groups_count = count;
+    for (int32_t i = 0; i < count; i++) {
+        message_init(&offset_fetch_request_group_schema, &request.groups[i]);
+        request.groups[i].group_id = groups[i];
+        request.groups[i].topics_count = -1; /* all */
+    }
+    if (!ask_or_fail(call, API_OFFSET_FETCH, 9, &request, &response))
+        return false;
+    for (int32_t i = 0; i < count; i++) /* answered in the order asked */
+        ret[i] = (struct group_places){.error = KAFKA_UNKNOWN_SERVER_ERROR, .total = LAG_TOTAL_INIT};
+    for (int32_t i = 0; i < response.groups_count && i < count && kept; i++)
+        kept = keep_group(call, &response.groups[i], &ret[i]);
+    if (!kept)
+        api_no_memory(call);
+    return kept;
+}
+
+/* What only the coordinator knows of up to GROUPS_AT_A_TIME groups. */
+struct member_survey {
+    const struct metadata_image *image;
+    struct arena *arena;
+    struct group_places *places;
+    struct partition_set assigned[GROUPS_AT_A_TIME];
+    bool failed;
+};
+
+static void survey_group_members(void *arg, int32_t index, const struct group *group)
+{
+    struct member_survey *survey = arg;
+    const struct group_places *places = &survey->places[index];
+
+    if (places->error == KAFKA_NONE &&
+        !group_assigned_partitions(group, survey->image, survey->arena, &survey->assigned[index]))
+        survey->failed = true;
+    for (int32_t i = 0; i < places->count; i++) {
+        struct group_place *place = &places->at[i];
+
+        place->is_left = i > 0 && str_equal(place->topic, place[-1].topic)
+                             ? place[-1].is_left
+                             : group_has_left(group, place->topic);
+    }
+}
+
+/* OffsetFetch has left out the same topics. */
+static void drop_hidden_topics(const struct http_call *call, const struct metadata_image *image,
+                               struct partition_set *set)
+{
+    const struct metadata_topic *topic = NULL;
+    bool is_visible = false;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < set->count; i++) {
+        if (topic == NULL || !uuid_equal(&topic->id, &set->items[i].topic_id)) {
+            topic = metadata_topic_find_by_id(image, &set->items[i].topic_id);
+            is_visible = api_may(call, ACL_DESCRIBE, ACL_TOPIC, metadata_topic_name(topic));
+        }
+        if (is_visible)
+            set->items[kept++] = set->items[i];
+    }
+    set->count = kept;
+}
+
+static bool add_member_partitions(struct http_call *call, const struct metadata_image *image,
+                                  const struct str *groups, int32_t count, struct group_places *places)
+{
+    struct member_survey survey = {.image = image, .arena = call->arena, .places = places};
+
+    groups_survey_named(call->admin->api->groups, groups, count, survey_group_members, &survey);
+    for (int32_t i = 0; i < count && !survey.failed; i++) {
+        drop_hidden_topics(call, image, &survey.assigned[i]);
+        survey.failed = !group_places_add_assigned(&places[i], &survey.assigned[i], image, call->arena);
+    }
+    if (survey.failed)
+        api_no_memory(call);
+    return !survey.failed;
+}
+
+bool group_places_read(struct http_call *call, const struct str *groups, int32_t count,
+                       struct group_places *ret)
+{
+    const struct metadata_image *image = api_image(call);
+    struct leader_offsets offsets;
+
+    if (image == NULL)
+        return false;
+    for (int32_t from = 0; from < count; from += GROUPS_AT_A_TIME) {
+        int32_t some = count - from < GROUPS_AT_A_TIME ? count - from : GROUPS_AT_A_TIME;
+
+        if (!group_places_list(call, groups + from, some, ret + from) ||
+            !add_member_partitions(call, image, groups + from, some, ret + from))
+            return false;
+    }
+    leader_offsets_begin(&offsets, call->admin->api);
+    for (int32_t i = 0; i < count; i++)
+        group_places_measure(&ret[i], &offsets);
+    leader_offsets_end(&offsets);
+    for (int32_t i = 0; i < count; i++)
+        group_places_sum(call->admin->api, &ret[i]);
+    return true;
+}

@@ -1,0 +1,40 @@
+/* One look at all groups that are coordinated here, for metrics and charts; nobody's permission is asked for.
+ *
+ * Thread: one that may block, and no coordinator's. */
+#ifndef PENSTOCK_BROKER_ADMIN_STATS_LAG_SNAPSHOT_H
+#define PENSTOCK_BROKER_ADMIN_STATS_LAG_SNAPSHOT_H
+
+#include "broker/admin/stats/group_lag.h"
+
+#define GROUP_LOOK_BYTES_MAX (256u << 20)
+
+struct seen_group_topic {
+    struct str name;
+    uint64_t advanced;
+    struct group_places places;
+};
+
+struct seen_group {
+    struct seen_group *next;
+    struct str id;
+    const char *state;
+    uint32_t member_count;
+    uint64_t rebalances;
+    struct seen_group_topic *topics; /* with commits or assigned, without those that it has left */
+    uint32_t topic_count;
+    struct partition_set assigned;
+};
+
+struct group_look {
+    const struct api_env *api;
+    const struct metadata_image *image;
+    struct arena *arena; /* has all of it */
+    struct seen_group *first;
+    bool failed;
+};
+
+/* NULL: they do not fit into GROUP_LOOK_BYTES_MAX. */
+struct group_look *group_look_new(const struct api_env *api);
+void group_look_free(struct group_look *look); /* NULL is fine */
+
+#endif

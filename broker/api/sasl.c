@@ -1,0 +1,338 @@
+#include "broker/api/sasl.h"
+
+#include "broker/request/handlers.h"
+#include "broker/security/audit.h"
+#include "broker/security/certificates.h"
+#include "broker/security/sasl/logins.h"
+#include "protocol/api.h"
+#include "protocol/error_codes.h"
+
+#include "msg/sasl_authenticate.h"
+#include "msg/sasl_handshake.h"
+
+#include <stdlib.h>
+
+#define ANSWER_BYTES_MAX     (2u << 20)         /* a refusal repeats what the client has sent */
+#define FOREVER_MS           (INT64_MAX / 2000) /* as in the options */
+#define NAME_BYTES_MAX       (64u << 10)
+#define LOGIN_AGAIN_AFTER_US 1000000 /* a session may be renewed once a second */
+
+enum login_state {
+    LOGIN_AT_START,     /* ApiVersions or SaslHandshake */
+    LOGIN_AT_HANDSHAKE, /* SaslHandshake */
+    LOGIN_AT_TOKENS,    /* SaslAuthenticate */
+    LOGIN_AT_BARE_TOKENS,
+    LOGIN_AT_FOREIGN_TOKENS, /* a session cannot go on by another mechanism: the next frame ends it */
+    LOGIN_IS_DONE,
+};
+
+struct login {
+    enum login_state state;
+    const struct listener_logins *rules;
+    const struct login_mechanism *mechanism; /* the last one that was chosen */
+    struct sasl_exchange *exchange;          /* NULL: none is under way */
+    int64_t ends_us;                         /* then the client has to log in again; 0: never */
+    int64_t renewed_us;                      /* it has begun to do so; 0: not yet */
+};
+
+static bool is_renewal(const struct login *login)
+{
+    return login->renewed_us != 0;
+}
+
+static int64_t now_us(const struct session *session)
+{
+    return clock_monotonic_us(session->env->clock);
+}
+
+/* ---- who a session is ---- */
+
+static bool set_principal(struct session *session, struct str name)
+{
+    struct principal *principal = principal_new(STR_LITERAL("User"), name, str_of(conn_host(session->conn)));
+
+    if (principal == NULL)
+        return false;
+    principal_unref(session->principal);
+    session->principal = principal;
+    return true;
+}
+
+/* Without SASL a client is the subject of its certificate, if it has shown one. */
+static bool be_certified(struct session *session, struct str subject)
+{
+    enum pst_status status;
+    struct buf name;
+    bool fine;
+
+    buf_init(&name, NAME_BYTES_MAX);
+    status = certificates_user(session->env->certificates, session->listener, subject, &name);
+    fine =
+        status == PST_OK && login_may_be_called(buf_view(&name)) && set_principal(session, buf_view(&name));
+    if (!fine)
+        audit_login_refused(conn_peer(session->conn), "certificate", subject,
+                            STR_LITERAL("no rule of ssl.principal.mapping.rules matches the subject"));
+    buf_free(&name);
+    return fine;
+}
+
+bool login_begin(struct session *session)
+{
+    const struct listener_logins *rules = logins_of_listener(session->env->logins, session->listener);
+    const char *subject = conn_certificate(session->conn);
+
+    session->principal = &principal_anonymous;
+    session->open = !rules->needed;
+    if (!rules->needed && subject != NULL)
+        return be_certified(session, str_of(subject));
+    if (!rules->needed) /* ACLs and the audit log name hosts */
+        return set_principal(session, principal_anonymous.name);
+    session->login = calloc(1, sizeof *session->login);
+    if (session->login == NULL)
+        return false;
+    session->login->rules = rules;
+    return true;
+}
+
+static void end_exchange(struct login *login)
+{
+    if (login->exchange != NULL)
+        login->exchange->end(login->exchange);
+    login->exchange = NULL;
+}
+
+void login_free(struct login *login)
+{
+    if (login != NULL)
+        end_exchange(login);
+    free(login);
+}
+
+/* ---- what may come when ---- */
+
+enum login_verdict login_judge(struct session *session, int16_t api_key)
+{
+    const struct login *login = session->login;
+
+    if (login == NULL)
+        return LOGIN_SERVE;
+    switch (login->state) {
+    case LOGIN_AT_START:
+        return api_key == API_API_VERSIONS || api_key == API_SASL_HANDSHAKE ? LOGIN_SERVE : LOGIN_CLOSE;
+    case LOGIN_AT_HANDSHAKE:
+        return api_key == API_SASL_HANDSHAKE ? LOGIN_SERVE : LOGIN_CLOSE;
+    case LOGIN_AT_TOKENS:
+        return api_key == API_SASL_AUTHENTICATE ? LOGIN_SERVE : LOGIN_OUT_OF_TURN;
+    case LOGIN_IS_DONE:
+        return login->ends_us == 0 || api_key == API_SASL_HANDSHAKE || now_us(session) <= login->ends_us
+                   ? LOGIN_SERVE
+                   : LOGIN_CLOSE;
+    case LOGIN_AT_BARE_TOKENS:
+    case LOGIN_AT_FOREIGN_TOKENS:
+        break;
+    }
+    return LOGIN_CLOSE;
+}
+
+bool login_wants_token(const struct session *session)
+{
+    const struct login *login = session->login;
+
+    return login != NULL && (login->state == LOGIN_AT_BARE_TOKENS || login->state == LOGIN_AT_FOREIGN_TOKENS);
+}
+
+void login_note_versions(struct session *session)
+{
+    if (session->login != NULL && session->login->state == LOGIN_AT_START)
+        session->login->state = LOGIN_AT_HANDSHAKE;
+}
+
+static void log_refusal(const struct session *session, struct str user, struct str why)
+{
+    const struct login *login = session->login;
+
+    audit_login_refused(conn_peer(session->conn),
+                        login->mechanism == NULL ? "none" : login->mechanism->sasl->name, user, why);
+}
+
+static void end_refused(struct session *session)
+{
+    conn_end(session->conn, session->login->rules->refusal_ms, NULL);
+}
+
+void login_refuse(struct session *session, struct str why)
+{
+    log_refusal(session, str_null(), why);
+    end_refused(session);
+}
+
+/* ---- tokens ---- */
+
+/* A name that the mechanism has confirmed may still be refused: false, and `answer` says why. */
+static bool may_be(const struct session *session, struct str user, struct buf *answer)
+{
+    struct str known = session->principal->name;
+
+    if (login_may_be_called(user) && (!is_renewal(session->login) || str_equal(user, known)))
+        return true;
+    buf_reset(answer); /* what the mechanism had to say is for the user alone */
+    if (!login_may_be_called(user))
+        buf_append_text(answer, "Authentication failed: a user cannot be called *");
+    else
+        buf_printf(answer, "Cannot change principals during re-authentication from User.%.*s: User.%.*s",
+                   STR_FORMAT(known), STR_FORMAT(user));
+    return false;
+}
+
+/* Until the session ends, or what the client has shown does.  Returns how long that is; 0: for ever. */
+static int64_t begin_lifetime(struct session *session, const struct sasl_step *step)
+{
+    struct login *login = session->login;
+    int64_t lifetime_ms =
+        login->mechanism->session_ms_max > 0 ? login->mechanism->session_ms_max : FOREVER_MS;
+
+    if (step->valid_to_ms != 0 && step->valid_to_ms - step->now_ms < lifetime_ms)
+        lifetime_ms = step->valid_to_ms - step->now_ms;
+    login->ends_us = lifetime_ms >= FOREVER_MS ? 0 : now_us(session) + lifetime_ms * 1000;
+    return lifetime_ms >= FOREVER_MS ? 0 : lifetime_ms;
+}
+
+/* One token of the client's.  With SASL_REFUSED the answer is the reason, and the refusal is logged. */
+static enum sasl_outcome take_login_token(struct session *session, struct str token, struct buf *answer,
+                                          int64_t *ret_lifetime_ms)
+{
+    struct login *login = session->login;
+    struct sasl_step step = {.answer = answer, .now_ms = clock_wall_ms(session->env->clock)};
+    enum sasl_outcome outcome = login->exchange->step(login->exchange, token, &step);
+
+    *ret_lifetime_ms = 0;
+    if (outcome == SASL_GOES_ON)
+        return outcome;
+    if (outcome == SASL_DONE && !may_be(session, step.user, answer))
+        outcome = SASL_REFUSED;
+    if (outcome == SASL_DONE && !set_principal(session, step.user))
+        outcome = SASL_BROKEN;
+    if (outcome == SASL_DONE) {
+        *ret_lifetime_ms = begin_lifetime(session, &step);
+        login->state = LOGIN_IS_DONE;
+        session->open = true;
+        conn_set_frame_max(session->conn, 0);
+    }
+    if (outcome == SASL_REFUSED && answer->length == 0) /* Kafka's text, which says nothing to strangers */
+        buf_printf(answer,
+                   "Authentication failed during %s due to invalid credentials with SASL mechanism %s",
+                   is_renewal(login) ? "re-authentication" : "authentication", login->mechanism->sasl->name);
+    if (outcome == SASL_REFUSED)
+        log_refusal(session, step.user, step.reason != NULL ? str_of(step.reason) : buf_view(answer));
+    end_exchange(login);
+    return outcome;
+}
+
+enum frame_verdict login_take_token(struct session *session, struct str token)
+{
+    struct response_slot *slot;
+    enum sasl_outcome outcome;
+    int64_t lifetime_ms;
+    struct buf answer;
+
+    if (session->login->state == LOGIN_AT_FOREIGN_TOKENS) {
+        login_refuse(session, STR_LITERAL("a session cannot go on by another mechanism"));
+        return FRAME_TAKEN;
+    }
+    buf_init(&answer, ANSWER_BYTES_MAX);
+    outcome = take_login_token(session, token, &answer, &lifetime_ms);
+    if (outcome == SASL_REFUSED)
+        end_refused(session);
+    slot = outcome == SASL_GOES_ON || outcome == SASL_DONE ? conn_slot_open(session->conn) : NULL;
+    if (slot != NULL)
+        conn_slot_send(slot, &answer, NULL, 0);
+    buf_free(&answer);
+    return slot != NULL || outcome == SASL_REFUSED ? FRAME_TAKEN : FRAME_CLOSE;
+}
+
+/* ---- requests ---- */
+
+/* Of a client whose session ends some day; it was served until now. */
+static bool may_renew(const struct session *session)
+{
+    const struct login *login = session->login;
+
+    return login->ends_us != 0 &&
+           (!is_renewal(login) || now_us(session) - login->renewed_us >= LOGIN_AGAIN_AFTER_US);
+}
+
+static bool begin_exchange(struct session *session, const struct login_mechanism *mechanism, int16_t version)
+{
+    struct login *login = session->login;
+
+    if (login->state == LOGIN_IS_DONE) {
+        login->renewed_us = now_us(session);
+        session->open = false;
+        if (mechanism != login->mechanism) {
+            login->state = LOGIN_AT_FOREIGN_TOKENS;
+            return true;
+        }
+    }
+    login->mechanism = mechanism;
+    login->exchange = mechanism->sasl->begin(mechanism->sasl);
+    login->state = version == 0 ? LOGIN_AT_BARE_TOKENS : LOGIN_AT_TOKENS;
+    return login->exchange != NULL;
+}
+
+void api_handle_sasl_handshake(struct call *call)
+{
+    const struct sasl_handshake_request *request = call->request;
+    struct session *session = call->session;
+    const struct listener_logins *rules;
+    const struct login_mechanism *mechanism;
+
+    CALL_RESPONSE(sasl_handshake_response, response);
+    if (session->login == NULL || (session->login->state == LOGIN_IS_DONE && !may_renew(session))) {
+        call_refuse(call, KAFKA_ILLEGAL_SASL_STATE);
+        return;
+    }
+    rules = session->login->rules;
+    mechanism = logins_find(rules, request->mechanism);
+    response.mechanisms = arena_array(call->arena, rules->mechanism_count, sizeof *response.mechanisms);
+    if (response.mechanisms == NULL ||
+        (mechanism != NULL && !begin_exchange(session, mechanism, call->version))) {
+        call_discard(call);
+        conn_close(session->conn, "out of memory");
+        return;
+    }
+    for (unsigned i = 0; i < rules->mechanism_count; i++)
+        response.mechanisms[response.mechanisms_count++] = str_of(rules->mechanisms[i].sasl->name);
+    response.error_code = mechanism == NULL ? KAFKA_UNSUPPORTED_SASL_MECHANISM : KAFKA_NONE;
+    call_respond(call, &response);
+    if (mechanism == NULL)
+        login_refuse(session, STR_LITERAL("the client wants a mechanism that is not enabled"));
+}
+
+void api_handle_sasl_authenticate(struct call *call)
+{
+    const struct sasl_authenticate_request *request = call->request;
+    struct session *session = call->session;
+    enum sasl_outcome outcome;
+    struct buf answer;
+
+    CALL_RESPONSE(sasl_authenticate_response, response);
+    if (session->login == NULL || session->login->state != LOGIN_AT_TOKENS) {
+        call_refuse(call, KAFKA_ILLEGAL_SASL_STATE);
+        return;
+    }
+    buf_init(&answer, ANSWER_BYTES_MAX);
+    outcome = take_login_token(session, request->auth_bytes, &answer, &response.session_lifetime_ms);
+    if (outcome == SASL_BROKEN || answer.status != PST_OK) {
+        call_discard(call);
+        conn_close(session->conn, "out of memory");
+    } else if (outcome == SASL_REFUSED) {
+        response.error_code = KAFKA_SASL_AUTHENTICATION_FAILED;
+        response.error_message = buf_view(&answer);
+        call_respond(call, &response);
+        end_refused(session);
+    } else {
+        response.auth_bytes = buf_view(&answer);
+        call_respond(call, &response);
+    }
+    buf_free(&answer);
+}

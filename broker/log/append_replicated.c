@@ -1,0 +1,219 @@
+/* Appending what a leader has sent, as it came: offsets, epochs and CRCs are the leader's. */
+#include "broker/log/append.h"
+#include "broker/log/log_internal.h"
+#include "broker/log/write.h"
+
+/* The next batch of an answer. */
+struct received {
+    const uint8_t *at;
+    const uint8_t *end;
+};
+
+static bool next_received(const struct received *rest, struct record_batch_info *ret)
+{
+    return rest->at < rest->end &&
+           record_batch_read_header(rest->at, (size_t)(rest->end - rest->at), ret) == PST_OK;
+}
+
+static void refuse_replicated(struct log_replicated *append, enum append_outcome outcome, const char *text)
+{
+    append->outcome = outcome;
+    append->text = text;
+}
+
+/* Whether a message of format 0 or 1 begins here: it may be shorter than a batch's header. */
+static bool is_old_format(const uint8_t *at, size_t length)
+{
+    const size_t magic_at = offsetof(struct record_batch_header, magic);
+    const uint32_t message_bytes_min = 14;
+    uint32_t message_bytes;
+
+    if (length <= magic_at || at[magic_at] >= RECORD_BATCH_MAGIC)
+        return false;
+    message_bytes = load_be32(at + offsetof(struct record_batch_header, length));
+    return message_bytes >= message_bytes_min && message_bytes <= length - RECORD_BATCH_LOG_OVERHEAD;
+}
+
+/* Returns how many bytes are whole batches that may be appended; the first problem after them sets the
+ * outcome. Runs without the lock, because the CRCs take most of the time.
+ *
+ * The CRC covers neither the base offset nor the leader epoch.  A batch in which one of them jumps ahead is
+ * therefore left out if the next batch contradicts it. */
+static size_t check_received(struct log_replicated *append, int64_t end_offset, int32_t latest_epoch)
+{
+    struct received rest = {append->bytes, append->bytes + append->size_bytes};
+    const uint8_t *jumped = NULL; /* the previous batch, if it jumped ahead */
+    int32_t epoch = NO_EPOCH;
+    int64_t next_offset = 0;
+
+    while (rest.at < rest.end) {
+        size_t left = (size_t)(rest.end - rest.at);
+        struct record_batch_info info;
+        enum pst_status status = record_batch_read_header(rest.at, left, &info);
+
+        if (is_old_format(rest.at, left))
+            refuse_replicated(
+                append, APPEND_CORRUPT,
+                "the leader has messages in format 0 or 1 here, which Penstock cannot store: keep "
+                "this replica on Apache Kafka until retention or DeleteRecords has removed them");
+        else if (status == PST_TRUNCATED || (status == PST_OK && info.size_bytes > left))
+            break; /* an answer ends where its size is reached */
+        else if (status != PST_OK)
+            refuse_replicated(append, APPEND_CORRUPT, "the header of the batch is damaged");
+        else if (info.leader_epoch > append->leader_epoch)
+            break; /* its sender has truncated and changed hands since it was asked */
+        else if (!record_batch_crc_fits(rest.at, info.size_bytes))
+            refuse_replicated(append, APPEND_CORRUPT, "the CRC of the batch does not fit");
+        else if (info.base_offset < next_offset || info.last_offset < info.base_offset ||
+                 info.last_offset == INT64_MAX)
+            refuse_replicated(append, APPEND_INVALID_RECORD, "the offsets of the batches do not rise");
+        else if (info.leader_epoch >= 0 && info.leader_epoch < epoch)
+            refuse_replicated(append, APPEND_INVALID_RECORD, "the leader epochs of the batches fall");
+        if (append->outcome != APPEND_OK)
+            break;
+        jumped = info.base_offset > end_offset || (latest_epoch >= 0 && info.leader_epoch > latest_epoch)
+                     ? rest.at
+                     : NULL;
+        end_offset = next_offset = info.last_offset + 1;
+        if (info.leader_epoch >= 0)
+            latest_epoch = epoch = info.leader_epoch;
+        rest.at += info.size_bytes;
+    }
+    if (jumped != NULL && append->outcome == APPEND_INVALID_RECORD)
+        rest.at = jumped;
+    return (size_t)(rest.at - append->bytes);
+}
+
+static void fail_replicated(struct log *log, struct log_replicated *append, enum pst_status status)
+{
+    if (status == PST_NOSPACE) {
+        refuse_replicated(append, APPEND_NO_SPACE, "no space left on the device");
+    } else if (status == PST_NOMEM || status == PST_FULL) {
+        refuse_replicated(append, APPEND_NOMEM, NULL);
+    } else {
+        log_fail(log, "append", status);
+        refuse_replicated(append, APPEND_OFFLINE, "the log directory is offline after an input/output error");
+    }
+}
+
+/* Nothing is refused for its producer: the leader has checked.  append_lock. */
+static enum pst_status expect_batch(struct log *log, const uint8_t *bytes, struct append_batch *batch)
+{
+    enum producer_verdict verdict = PRODUCER_OK;
+
+    batch->is_marker = (batch->info.attributes & RECORD_BATCH_CONTROL) != 0 &&
+                       txn_marker_read(bytes, batch->info.size_bytes, &batch->marker);
+    if (batch->info.producer_id >= 0 && batch->is_marker)
+        verdict =
+            producer_state_check_marker(log->producers, &batch->info, &batch->marker, APPEND_FROM_LEADER);
+    else if (batch->info.producer_id >= 0 && (batch->info.attributes & RECORD_BATCH_CONTROL) == 0)
+        verdict = producer_state_check(log->producers, &batch->info, APPEND_FROM_LEADER, true, 0, NULL);
+    if (verdict != PRODUCER_OK)
+        return PST_NOMEM;
+    return log_note_epoch(log, batch->info.leader_epoch, batch->info.base_offset);
+}
+
+/* The batches that go into the active segment with one write, the first one of them in any case. */
+static int64_t measure_run(const struct log *log, const struct received *rest,
+                           const struct record_batch_info *first)
+{
+    struct received next = {rest->at + first->size_bytes, rest->end};
+    int64_t position = log_active(log)->size_bytes;
+    struct record_batch_info info;
+
+    if (position == 0) /* the first batch says from when on the segment's age counts */
+        return first->size_bytes;
+    for (unsigned joined = 1;
+         next_received(&next, &info) &&
+         !append_roll_is_due(log, &info, position + (next.at - rest->at), info.base_offset, joined);
+         joined++)
+        next.at += info.size_bytes;
+    return next.at - rest->at;
+}
+
+/* append_lock. */
+static enum pst_status append_run(struct log *log, struct received *rest, bool *flush)
+{
+    struct append_batch batch = {0};
+    enum pst_status status;
+    const uint8_t *begin = rest->at;
+    const uint8_t *end;
+    unsigned count = 0;
+    struct iovec run;
+
+    if (!next_received(rest, &batch.info))
+        return PST_CORRUPT; /* never: they were checked */
+    status = append_make_room(log, &batch.info, batch.info.base_offset);
+    if (status != PST_OK)
+        return status;
+    run = (struct iovec){(void *)(uintptr_t)begin, (size_t)measure_run(log, rest, &batch.info)};
+    end = begin + run.iov_len;
+    status = land_parts(log, &run, 1, (int64_t)run.iov_len);
+    while (status == PST_OK && rest->at < end) {
+        if (!next_received(rest, &batch.info))
+            return PST_CORRUPT;
+        status = expect_batch(log, rest->at, &batch);
+        if (status != PST_OK)
+            break; /* what has landed beyond the end is overwritten */
+        *flush |= append_publish(log, &batch);
+        rest->at += batch.info.size_bytes;
+        count++;
+    }
+    append_end(log, rest->at - begin, count);
+    return status;
+}
+
+/* Whether the log's state admits these batches.  append_lock. */
+static bool follows_end(struct log *log, struct log_replicated *append, const struct record_batch_info *first)
+{
+    log_forget_empty_epochs(log);
+    if (log->paused || log->cutting) {
+        refuse_replicated(append, APPEND_MOVING, NULL);
+    } else if (log->offline || log->deleted) {
+        refuse_replicated(append, APPEND_OFFLINE, "the log directory is offline after an input/output error");
+    } else if (first->base_offset < log->end_offset) {
+        refuse_replicated(append, APPEND_INVALID_RECORD, "the batches do not follow the end of the log");
+    } else if (first->leader_epoch >= 0 && first->leader_epoch < epoch_cache_latest(log->epochs)) {
+        refuse_replicated(append, APPEND_STALE_LEADER, "the log has a later leader epoch");
+    } else {
+        return true;
+    }
+    return false;
+}
+
+/* A log that begins inside of a batch, and is empty, gets the whole batch. */
+static bool begins_earlier(struct log *log, const struct record_batch_info *first)
+{
+    struct log_offsets offsets = log_offsets(log);
+
+    return offsets.start == offsets.end && first->base_offset < offsets.end &&
+           first->last_offset >= offsets.end;
+}
+
+void log_append_replicated(struct log *log, struct log_replicated *append)
+{
+    struct received rest = {append->bytes, NULL};
+    struct record_batch_info first;
+    enum pst_status status = PST_OK;
+    bool flush = false;
+
+    append->outcome = APPEND_OK;
+    append->text = NULL;
+    rest.end = rest.at + check_received(append, log->end_offset, log_latest_epoch(log));
+    if (next_received(&rest, &first)) {
+        if (begins_earlier(log, &first))
+            status = log_restart(log, first.base_offset);
+        log_append_prepare(log);
+        pthread_mutex_lock(&log->append_lock);
+        if (status == PST_OK && !follows_end(log, append, &first))
+            rest.at = rest.end;
+        while (status == PST_OK && rest.at < rest.end)
+            status = append_run(log, &rest, &flush);
+        pthread_mutex_unlock(&log->append_lock);
+        if (status != PST_OK)
+            fail_replicated(log, append, status);
+    }
+    if (flush && log_flush(log) != PST_OK)
+        fail_replicated(log, append, PST_OFFLINE);
+    append->end_offset = log->end_offset;
+}

@@ -1,0 +1,298 @@
+#include "broker/log/truncation_plan.h"
+
+#include "broker/log/files/listing.h"
+#include "common/os/logger.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define COPIED_AT_ONCE (1u << 20)
+
+/* ---- the segment ---- */
+
+/* How many entries speak of records below `offset`: they rise. */
+static uint32_t count_offsets_below(const struct segment *segment, int64_t offset)
+{
+    uint32_t count = segment->offset_count;
+
+    while (count > 0 &&
+           segment->base_offset + load_be32(segment->offsets[count - 1].relative_offset.bytes) >= offset)
+        count--;
+    return count;
+}
+
+static uint32_t count_times_below(const struct segment *segment, int64_t offset)
+{
+    uint32_t count = segment->time_count;
+
+    while (count > 0 &&
+           segment->base_offset + load_be32(segment->times[count - 1].relative_offset.bytes) >= offset)
+        count--;
+    return count;
+}
+
+static enum pst_status copy_entries(const struct segment *from, int64_t offset, struct segment *to)
+{
+    to->offset_count = count_offsets_below(from, offset);
+    to->time_count = count_times_below(from, offset);
+    to->offset_capacity = to->offset_count;
+    to->time_capacity = to->time_count;
+    if (to->offset_count > 0) {
+        to->offsets = malloc(to->offset_count * sizeof *to->offsets);
+        if (to->offsets == NULL)
+            return PST_NOMEM;
+        memcpy(to->offsets, from->offsets, to->offset_count * sizeof *to->offsets);
+    }
+    if (to->time_count > 0) {
+        const struct time_index_entry *last = &from->times[to->time_count - 1];
+
+        to->times = malloc(to->time_count * sizeof *to->times);
+        if (to->times == NULL)
+            return PST_NOMEM;
+        memcpy(to->times, from->times, to->time_count * sizeof *to->times);
+        to->max_timestamp_ms = (int64_t)load_be64(last->timestamp.bytes);
+        to->max_timestamp_offset = to->base_offset + load_be32(last->relative_offset.bytes);
+    }
+    to->indexes_loaded = true;
+    return PST_OK;
+}
+
+/* From the last index entry on to the batch that goes, or to damage: nothing can be kept after it. */
+static enum pst_status find_end(const struct segment *from, int64_t offset, struct cut *cut)
+{
+    struct segment *kept = cut->kept;
+    int64_t position =
+        kept->offset_count == 0 ? 0 : load_be32(kept->offsets[kept->offset_count - 1].position.bytes);
+    struct record_batch_info batch;
+    enum pst_status status;
+
+    if (segment_read_header(from, 0, from->size_bytes, true, &batch) == PST_OK && batch.last_offset < offset)
+        kept->first_timestamp_ms = batch.max_timestamp_ms;
+    while ((status = segment_read_header(from, position, from->size_bytes, true, &batch)) == PST_OK &&
+           batch.last_offset < offset) {
+        if (batch.max_timestamp_ms > kept->max_timestamp_ms) {
+            kept->max_timestamp_ms = batch.max_timestamp_ms;
+            kept->max_timestamp_offset = batch.last_offset;
+        }
+        kept->bytes_since_index += batch.size_bytes;
+        position += batch.size_bytes;
+        cut->end = batch.last_offset + 1;
+    }
+    atomic_store(&kept->size_bytes, position);
+    return status == PST_EOF || status == PST_CORRUPT ? PST_OK : status;
+}
+
+/* Aborted transactions whose marker goes are open again. */
+static enum pst_status cut_txns(const struct segment *from, struct cut *cut)
+{
+    struct log *log = cut->log;
+    struct txn_index *txns = NULL;
+    enum pst_status status;
+    char *path;
+
+    if (txn_index_count(from->txns) == 0)
+        return PST_OK;
+    path = segment_file_path(log->path, from->base_offset, ".txnindex.tmp");
+    status = path == NULL ? PST_NOMEM : txn_index_copy(from->txns, cut->end, path, &txns);
+    if (status != PST_OK) {
+        free(path);
+        return status;
+    }
+    cut->txns_copy = path;
+    txn_index_close(cut->kept->txns);
+    cut->kept->txns = txns;
+    path = segment_file_path(log->path, from->base_offset, ".txnindex"); /* which begins with the same */
+    status = path == NULL ? PST_NOMEM : txn_index_renamed(txns, path);
+    free(path);
+    return status;
+}
+
+static enum pst_status new_kept(struct cut *cut, int64_t base_offset, int64_t created_ms)
+{
+    struct listed_segment listed = {.base_offset = base_offset};
+
+    return segment_new_listed(cut->log->env.files, cut->log->path, &listed, created_ms, &cut->kept);
+}
+
+static enum pst_status keep_segment(struct cut *cut, int64_t offset)
+{
+    struct log *log = cut->log;
+    struct segment *from = cut->from;
+    enum pst_status status = segment_ready(from);
+
+    if (status == PST_OK && !from->indexes_loaded)
+        status = log_load_indexes(log, from);
+    if (status == PST_OK)
+        status = new_kept(cut, from->base_offset, from->created_ms);
+    if (status == PST_OK)
+        status = copy_entries(from, offset, cut->kept);
+    if (status == PST_OK)
+        status = find_end(from, offset, cut);
+    if (status == PST_OK)
+        status = cut_txns(from, cut);
+    return status;
+}
+
+/* ---- producers ---- */
+
+static enum pst_status replay_kept_marker(struct producer_state *producers, const struct segment *segment,
+                                          int64_t position, const struct record_batch_info *info)
+{
+    uint8_t *bytes = malloc(info->size_bytes);
+    struct aborted_txn aborted;
+    struct txn_marker marker;
+    bool is_aborted;
+    enum pst_status status = PST_OK;
+
+    if (bytes == NULL)
+        return PST_NOMEM;
+    if (pread(segment->fd, bytes, info->size_bytes, position) != (ssize_t)info->size_bytes)
+        status = PST_IO;
+    else if (txn_marker_read(bytes, info->size_bytes, &marker)) /* the segment's index has it already */
+        status = producer_state_update_marker(producers, info, &marker, &aborted, &is_aborted);
+    free(bytes);
+    return status;
+}
+
+/* Batches from `from` on and below the end. */
+static enum pst_status replay_producers(struct cut *cut, const struct segment *segment, int64_t from)
+{
+    int64_t position = segment->indexes_loaded ? segment_find(segment, from) : 0;
+    struct record_batch_info info;
+    enum pst_status status;
+
+    while ((status = segment_read_header(segment, position, segment->size_bytes, true, &info)) == PST_OK &&
+           info.last_offset < cut->end) {
+        if (info.producer_id >= 0 && info.last_offset >= from)
+            status = (info.attributes & RECORD_BATCH_CONTROL) != 0
+                         ? replay_kept_marker(cut->producers, segment, position, &info)
+                         : producer_state_update(cut->producers, &info);
+        if (status != PST_OK)
+            return status;
+        position += info.size_bytes;
+    }
+    return status == PST_IO || status == PST_NOMEM ? status
+                                                   : PST_OK; /* after damage the next segment goes on */
+}
+
+/* From a snapshot in memory or on disk; *ret_from: where it ends, -1: there is none. */
+static enum pst_status load_snapshot(const struct cut *cut, int64_t *ret_from)
+{
+    const struct log *log = cut->log;
+    const struct producer_mark *mark = producer_marks_find(&log->marks, cut->end);
+    int64_t base_offset = cut->from->base_offset;
+    int64_t now_ms = clock_wall_ms(log->env.clock);
+
+    if (mark != NULL && (mark->offset >= base_offset || !producer_snapshot_exists(log->path, base_offset))) {
+        *ret_from = mark->offset;
+        return producer_snapshot_decode(cut->producers, buf_view(&mark->snapshot), now_ms);
+    }
+    return producer_snapshot_load(cut->producers, log->env.files, log->path, log->segments[0]->base_offset,
+                                  cut->end, now_ms, ret_from);
+}
+
+/* As a recovery finds them: from the newest snapshot on. */
+static enum pst_status restore_producers(struct cut *cut)
+{
+    struct log *log = cut->log;
+    int64_t from = -1;
+    enum pst_status status;
+
+    cut->producers = producer_state_new(log->config.producer_id_expiration_ms);
+    if (cut->producers == NULL)
+        return PST_NOMEM;
+    status = load_snapshot(cut, &from);
+    if (from <= 0)
+        from = log->segments[0]->base_offset;
+    for (unsigned i = log_segment_index(log, from); i <= cut->index && status == PST_OK; i++) {
+        struct segment *segment = log->segments[i];
+
+        segment_ref(segment);
+        status = replay_producers(cut, segment, from);
+        segment_unref(segment);
+    }
+    return status;
+}
+
+/* ---- plans ---- */
+
+enum pst_status cut_plan(struct log *log, int64_t offset, struct cut *ret)
+{
+    unsigned index = log_segment_index(log, offset);
+    enum pst_status status;
+
+    *ret = (struct cut){.log = log, .index = index, .from = log->segments[index]};
+    ret->end = ret->from->base_offset;
+    segment_ref(ret->from);
+    status = keep_segment(ret, offset);
+    return status == PST_OK ? restore_producers(ret) : status;
+}
+
+static enum pst_status copy_prefix(const struct file_ops *files, const struct segment *from, int to,
+                                   int64_t end)
+{
+    uint8_t *buffer = malloc(COPIED_AT_ONCE);
+    enum pst_status status = buffer == NULL ? PST_NOMEM : PST_OK;
+    int64_t at = 0;
+
+    while (status == PST_OK && at < end) {
+        size_t length = end - at < (int64_t)COPIED_AT_ONCE ? (size_t)(end - at) : COPIED_AT_ONCE;
+        ssize_t got = pread(from->fd, buffer, length, at);
+
+        if (got < 0 && errno == EINTR)
+            continue;
+        status = got <= 0 ? PST_IO : file_write_all(files, to, buffer, (size_t)got, at);
+        at += got;
+    }
+    free(buffer);
+    if (status == PST_OK && files->fdatasync(to) != 0)
+        status = PST_IO;
+    return status;
+}
+
+enum pst_status cut_copy_log(struct cut *cut)
+{
+    struct log *log = cut->log;
+    struct segment *kept = cut->kept;
+
+    segment_close_files(kept);
+    cut->log_copy = segment_file_path(log->path, kept->base_offset, ".log.tmp");
+    if (cut->log_copy == NULL)
+        return PST_NOMEM;
+    log->env.files->unlink(cut->log_copy);
+    if (open_files_get(log->env.files, cut->log_copy, O_CREAT, &kept->fd) < 0)
+        return pst_status_of_errno(errno);
+    return copy_prefix(log->env.files, cut->from, kept->fd, kept->size_bytes);
+}
+
+enum pst_status cut_plan_restart(struct log *log, int64_t offset, struct cut *ret)
+{
+    enum pst_status status;
+
+    *ret = (struct cut){.log = log, .end = offset};
+    ret->producers = producer_state_new(log->config.producer_id_expiration_ms);
+    if (ret->producers == NULL)
+        return PST_NOMEM;
+    status = new_kept(ret, offset, clock_wall_ms(log->env.clock));
+    return status == PST_OK ? cut_copy_log(ret) : status;
+}
+
+static void discard_copy(const struct cut *cut, char *path)
+{
+    if (path != NULL)
+        cut->log->env.files->unlink(path);
+    free(path);
+}
+
+void cut_discard(struct cut *cut)
+{
+    discard_copy(cut, cut->log_copy);
+    discard_copy(cut, cut->txns_copy);
+    segment_unref(cut->from);
+    segment_unref(cut->kept);
+    producer_state_free(cut->producers);
+    *cut = (struct cut){.log = cut->log};
+}

@@ -1,0 +1,74 @@
+#include "broker/log/write.h"
+
+#include "broker/log/files/log_dir.h"
+#include "broker/log/log_internal.h"
+#include "common/os/mapped_copy.h"
+
+#include <stdalign.h>
+#include <sys/stat.h>
+
+/* The logs are spread over several counters, so that event loops rarely share a cache line. */
+#define COUNTER_COUNT   64u
+
+#define FULL_DISK_BYTES (2 * HUGE_PAGE_BYTES)
+
+static struct {
+    alignas(64) _Atomic uint64_t bytes[LANDING_METHOD_COUNT];
+} counters[COUNTER_COUNT];
+
+/* The signal does not name its cause.  One cause is not an error of the device: XFS needs new blocks for a
+ * file that `cp --reflink` has cloned, and the disk may be full. */
+static enum pst_status status_of_fault(const struct log *log, int64_t size_bytes)
+{
+    const struct segment *segment = log_active(log);
+    int64_t total_bytes, free_bytes;
+    struct stat info;
+    bool whole = fstat(segment->fd, &info) == 0 && info.st_size >= segment->size_bytes + size_bytes;
+
+    if (whole && log->dir != NULL && log_dir_space(log->dir, &total_bytes, &free_bytes) == PST_OK &&
+        free_bytes < FULL_DISK_BYTES)
+        return PST_NOSPACE;
+    return PST_IO;
+}
+
+static enum pst_status copy_parts(const struct log *log, uint8_t *at, const struct iovec *parts,
+                                  unsigned count, int64_t size_bytes)
+{
+    for (unsigned i = 0; i < count; i++) {
+        if (!mapped_copy(at, parts[i].iov_base, parts[i].iov_len))
+            return status_of_fault(log, size_bytes);
+        at += parts[i].iov_len;
+    }
+    return mapped_file_reaches(at) ? PST_OK : PST_IO;
+}
+
+static enum pst_status write_parts(struct log *log, struct iovec *parts, unsigned count)
+{
+    const struct segment *segment = log_active(log);
+
+    window_await_trim(log);
+    return file_write_parts(log->env.files, segment->fd, parts, (int)count, segment->size_bytes);
+}
+
+enum pst_status land_parts(struct log *log, struct iovec *parts, unsigned count, int64_t size_bytes)
+{
+    uint8_t *at = window_place(log, log_active(log)->size_bytes, size_bytes);
+    enum landing_method method = at != NULL ? LANDING_MMAP : LANDING_WRITE;
+    enum pst_status status =
+        at != NULL ? copy_parts(log, at, parts, count, size_bytes) : write_parts(log, parts, count);
+
+    atomic_store_explicit(&log->mapped, at != NULL, memory_order_relaxed);
+    if (status == PST_OK)
+        atomic_fetch_add_explicit(&counters[log->lane % COUNTER_COUNT].bytes[method], (uint64_t)size_bytes,
+                                  memory_order_relaxed);
+    return status;
+}
+
+uint64_t landing_total_bytes(enum landing_method method)
+{
+    uint64_t total = 0;
+
+    for (unsigned i = 0; i < COUNTER_COUNT; i++)
+        total += atomic_load_explicit(&counters[i].bytes[method], memory_order_relaxed);
+    return total;
+}

@@ -1,0 +1,642 @@
+#include "broker/metadata/local.h"
+
+#include "broker/metadata/image/replay.h"
+#include "broker/metadata/incarnation.h"
+#include "common/os/logger.h"
+#include "protocol/error_codes.h"
+#include "protocol/record_batch_builder.h"
+
+#include "msg/abort_transaction_record.h"
+#include "msg/begin_transaction_record.h"
+#include "msg/broker_registration_change_record.h"
+#include "msg/end_transaction_record.h"
+#include "msg/feature_level_record.h"
+#include "msg/leader_change_message.h"
+#include "msg/partition_change_record.h"
+#include "msg/producer_ids_record.h"
+#include "msg/register_broker_record.h"
+#include "msg/voters_record.h"
+#include "msg/zk_migration_state_record.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define CONTROL_LEADER_CHANGE   2
+#define CONTROL_KEY_BYTES       4u
+#define READ_ARENA_BYTES        (1u << 20)
+#define PARTITION_ELR_VERSION   2
+#define REGISTER_BROKER_VERSION 3
+
+/* ---- reading what is on disk ---- */
+
+static enum pst_status read_local_voters(void *arg, struct str value, char *reason)
+{
+    struct md_local *local = arg;
+    struct wire_reader reader = wire_reader_of(value.at, value.length);
+    struct arena *arena = arena_new(READ_ARENA_BYTES);
+    struct voters_record voters;
+    enum pst_status status = arena == NULL ? PST_NOMEM : PST_OK;
+    char *copy;
+
+    if (status == PST_OK)
+        status = message_decode(&voters_record_schema, 0, &reader, arena, &voters);
+    if (status == PST_OK &&
+        (voters.voters_count != 1 || voters.voters[0].voter_id != local->md.settings.node_id)) {
+        snprintf(reason, MD_REASON_MAX, "the metadata log has voters other than this node (%d voters)",
+                 voters.voters_count);
+        status = PST_UNSUPPORTED;
+    }
+    if (status == PST_OK) {
+        copy = str_dup(value);
+        if (copy == NULL) {
+            status = PST_NOMEM;
+        } else {
+            free((char *)(uintptr_t)local->voters.at);
+            local->voters = str_of_bytes(copy, value.length);
+            local->voter_directory = voters.voters[0].voter_directory_id;
+        }
+    }
+    arena_free(arena);
+    return status;
+}
+
+static enum pst_status read_local_batch(void *arg, const void *batch, const struct record_batch_info *info,
+                                        bool from_snapshot, char *reason)
+{
+    return replay_batch(arg, batch, info, from_snapshot, reason);
+}
+
+/* Nobody has seen an image yet: what is there becomes the base. */
+static enum pst_status settle_locally(struct replay *replay)
+{
+    return replay_from(replay, replay->change.next);
+}
+
+/* ---- writing ---- */
+
+static struct record_batch_settings batch_settings(const struct md_local *local, int64_t base_offset,
+                                                   uint16_t attributes)
+{
+    return (struct record_batch_settings){
+        .codec = COMPRESS_NONE,
+        .compress_level = COMPRESS_LEVEL_DEFAULT,
+        .attributes = attributes,
+        .base_offset = base_offset,
+        .leader_epoch = local->epoch,
+        .producer_id = NO_PRODUCER_ID,
+        .producer_epoch = -1,
+        .base_sequence = NO_SEQUENCE,
+        .size_max = METADATA_BATCH_BYTES_MAX,
+    };
+}
+
+void md_write_begin(struct metadata *md, struct md_write *write)
+{
+    struct md_local *local = md_local_of(md);
+    struct record_batch_settings settings;
+
+    if (!metadata_is_alone(md)) {
+        *write = (struct md_write){.md = md, .status = PST_DENIED};
+        return;
+    }
+    *write = (struct md_write){.md = md, .now_ms = clock_wall_ms(md->settings.clock)};
+    write->status = image_change_begin(md->image, &write->change);
+    write->begun = write->status == PST_OK;
+    settings = batch_settings(local, md_log_end(local->log), 0);
+    record_batch_builder_reset(local->builder, &settings);
+}
+
+void md_write_add(struct md_write *write, enum metadata_record_type type, int16_t version,
+                  const struct message_schema *schema, const void *message)
+{
+    struct md_local *local = md_local_of(write->md);
+    struct str value;
+
+    if (write->status != PST_OK)
+        return;
+    buf_reset(&local->frame);
+    write->status = record_frame(type, version, schema, message, &local->frame);
+    if (write->status != PST_OK)
+        return;
+    value = buf_view(&local->frame);
+    write->status = record_batch_builder_add(local->builder, write->now_ms, str_null(), value, NULL, 0);
+    if (write->status == PST_OK && type != RECORD_BEGIN_TRANSACTION && type != RECORD_END_TRANSACTION &&
+        type != RECORD_ABORT_TRANSACTION)
+        write->status = record_apply(&write->change, value);
+}
+
+const struct metadata_image *md_write_image(const struct md_write *write)
+{
+    return write->begun ? write->change.next : write->md->image;
+}
+
+enum pst_status md_write_commit(struct md_write *write)
+{
+    struct metadata *md = write->md;
+    struct md_local *local = md_local_of(md);
+    enum pst_status status = write->status;
+    struct str batch;
+    int32_t count;
+
+    if (!write->begun)
+        return status;
+    count = record_batch_builder_count(local->builder);
+    if (status == PST_OK && count == 0)
+        goto end;
+    if (status == PST_OK && write->new_partitions > 0 && md->settings.has_room != NULL &&
+        !md->settings.has_room(md->settings.has_room_arg, write->new_partitions))
+        status = PST_NOSPACE;
+    if (status == PST_OK)
+        status = image_change_finish(&write->change);
+    if (status == PST_OK)
+        status = record_batch_builder_finish(local->builder, &batch);
+    if (status == PST_OK)
+        status = md_log_append(local->log, batch, md_log_end(local->log) + count);
+    if (status != PST_OK) {
+        LOG_ERROR("metadata.write", "reason=\"%s\" detail=\"%s\"", pst_status_text(status),
+                  write->change.text);
+        goto end;
+    }
+    write->change.next->offset = md_log_end(local->log) - 1;
+    write->change.next->epoch = local->epoch;
+    write->change.next->timestamp_ms = write->now_ms;
+    md_publish(md, &write->change);
+
+end:
+    md_write_abandon(write);
+    if (status == PST_OK && md_log_grown(local->log) >= md->settings.snapshot_bytes) {
+        enum pst_status snapshot = metadata_snapshot(md);
+
+        if (snapshot != PST_OK)
+            LOG_WARN("metadata.snapshot", "reason=\"%s\"", pst_status_text(snapshot));
+    }
+    return status;
+}
+
+void md_write_abandon(struct md_write *write)
+{
+    if (write->begun)
+        image_change_end(&write->change);
+    write->begun = false;
+}
+
+/* The Kafka error of a failed commit, with its text. */
+static int16_t write_error(enum pst_status status, const char **ret_text)
+{
+    *ret_text = NULL;
+    switch (status) {
+    case PST_OK:
+        return KAFKA_NONE;
+    case PST_FULL:
+        *ret_text = "The request makes a larger metadata batch than the log takes.";
+        return KAFKA_POLICY_VIOLATION;
+    case PST_NOSPACE:
+        *ret_text = "There is no space left in the log directories.";
+        return KAFKA_KAFKA_STORAGE_ERROR;
+    case PST_IO:
+    case PST_OFFLINE:
+        *ret_text = "The metadata log is offline after an input/output error.";
+        return KAFKA_KAFKA_STORAGE_ERROR;
+    case PST_DENIED:
+        *ret_text = "Only the controllers change this.";
+        return KAFKA_NOT_CONTROLLER;
+    default:
+        *ret_text = pst_status_text(status);
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    }
+}
+
+int16_t md_write_end(struct md_write *write, bool validate_only, struct metadata_intent *intent)
+{
+    enum pst_status status = PST_OK;
+
+    if (validate_only)
+        md_write_abandon(write);
+    else
+        status = md_write_commit(write);
+    intent->error = write_error(status, &intent->error_text);
+    return intent->error;
+}
+
+int16_t md_partition_version(const struct metadata_image *image, bool has_eligible)
+{
+    if (has_eligible || metadata_feature_level(image, STR_LITERAL("eligible.leader.replicas.version")) > 0)
+        return PARTITION_ELR_VERSION;
+    return 1;
+}
+
+/* ---- the beginning of an epoch ---- */
+
+static enum pst_status add_control(struct record_batch_builder *builder, int64_t now_ms, int type,
+                                   struct str value)
+{
+    uint8_t key[CONTROL_KEY_BYTES];
+
+    store_be16(key, 0);
+    store_be16(key + 2, (uint16_t)type);
+    return record_batch_builder_add(builder, now_ms, str_of_bytes(key, sizeof key), value, NULL, 0);
+}
+
+static enum pst_status append_leader_change(struct md_local *local)
+{
+    struct record_batch_settings settings =
+        batch_settings(local, md_log_end(local->log), RECORD_BATCH_CONTROL);
+    struct leader_change_message_voter voter;
+    struct leader_change_message message;
+    struct str batch;
+    enum pst_status status;
+
+    message_init(&leader_change_message_schema, &message);
+    voter = (struct leader_change_message_voter){.voter_id = local->md.settings.node_id};
+    if (local->md.kraft_version > 0)
+        voter.voter_directory_id = local->voter_directory;
+    message.version = local->md.kraft_version;
+    message.leader_id = local->md.settings.node_id;
+    message.voters = &voter;
+    message.voters_count = 1;
+    message.granting_voters = &voter;
+    message.granting_voters_count = 1;
+    buf_reset(&local->frame);
+    status = message_encode(&leader_change_message_schema, local->md.kraft_version, &message, &local->frame);
+    record_batch_builder_reset(local->builder, &settings);
+    if (status == PST_OK)
+        status = add_control(local->builder, clock_wall_ms(local->md.settings.clock), CONTROL_LEADER_CHANGE,
+                             buf_view(&local->frame));
+    if (status == PST_OK)
+        status = record_batch_builder_finish(local->builder, &batch);
+    if (status == PST_OK)
+        status = md_log_append(local->log, batch, md_log_end(local->log) + 1);
+    return status;
+}
+
+/* The features of a new cluster: each at the newest level we serve. */
+static const struct {
+    const char *name;
+    int16_t level;
+} new_features[] = {
+    {"metadata.version", METADATA_VERSION_WRITTEN},
+    {"group.version", METADATA_GROUP_VERSION},
+    {"transaction.version", METADATA_TRANSACTION_VERSION},
+};
+
+/* The first records of a new cluster, as Kafka's controller writes them. */
+static void add_bootstrap_records(struct md_write *write)
+{
+    struct begin_transaction_record begin;
+    struct feature_level_record feature;
+    struct zk_migration_state_record migration;
+    struct end_transaction_record end;
+
+    message_init(&begin_transaction_record_schema, &begin);
+    message_init(&feature_level_record_schema, &feature);
+    message_init(&zk_migration_state_record_schema, &migration);
+    message_init(&end_transaction_record_schema, &end);
+    begin.name = STR_LITERAL("Bootstrap records");
+    md_write_add(write, RECORD_BEGIN_TRANSACTION, 0, &begin_transaction_record_schema, &begin);
+    for (size_t i = 0; i < sizeof new_features / sizeof new_features[0]; i++) {
+        feature.name = str_of(new_features[i].name);
+        feature.feature_level = new_features[i].level;
+        md_write_add(write, RECORD_FEATURE_LEVEL, 0, &feature_level_record_schema, &feature);
+    }
+    md_write_add(write, RECORD_ZK_MIGRATION_STATE, 0, &zk_migration_state_record_schema, &migration);
+    md_write_add(write, RECORD_END_TRANSACTION, 0, &end_transaction_record_schema, &end);
+}
+
+static enum pst_status begin_epoch(struct md_local *local, bool abort_transaction)
+{
+    struct abort_transaction_record abort_record;
+    struct md_write write;
+    enum pst_status status;
+
+    if (md_log_epoch(local->log) == INT32_MAX)
+        return PST_FULL;
+    status = md_log_begin_epoch(local->log, md_log_epoch(local->log) + 1, local->md.settings.node_id,
+                                local->md.kraft_version);
+    if (status != PST_OK)
+        return status;
+    local->epoch = md_log_epoch(local->log);
+    status = append_leader_change(local);
+    if (status != PST_OK)
+        return status;
+    md_write_begin(&local->md, &write);
+    if (abort_transaction) {
+        message_init(&abort_transaction_record_schema, &abort_record);
+        abort_record.reason = STR_LITERAL("controller failover");
+        md_write_add(&write, RECORD_ABORT_TRANSACTION, 0, &abort_transaction_record_schema, &abort_record);
+    }
+    if (metadata_feature_level(local->md.image, STR_LITERAL("metadata.version")) == 0)
+        add_bootstrap_records(&write);
+    return md_write_commit(&write);
+}
+
+static enum pst_status replay_all(struct md_local *local, const char *path, bool *ret_open_transaction,
+                                  char *reason)
+{
+    struct replay replay = {.timestamp_ms = NO_TIMESTAMP,
+                            .arg = local,
+                            .settle = settle_locally,
+                            .read_voters = read_local_voters};
+    struct metadata_image *empty = image_new();
+    enum pst_status status = empty == NULL ? PST_NOMEM : replay_from(&replay, empty);
+
+    metadata_release(empty);
+    if (status != PST_OK)
+        return status;
+    status = md_log_open(local->md.settings.files, path, read_local_batch, &replay, &local->log, reason);
+    *ret_open_transaction = replay.in_transaction;
+    local->md.kraft_version = replay.kraft_version;
+    if (status == PST_OK && replay.in_transaction)
+        status = replay_from(&replay, replay.change.base);
+    if (status == PST_OK)
+        status = image_change_finish(&replay.change);
+    if (status != PST_OK) {
+        if (reason[0] == '\0')
+            snprintf(reason, MD_REASON_MAX, "%s", replay.change.text);
+        goto end;
+    }
+    local->md.image = replay.change.next;
+    replay.change.next->offset = md_log_end(local->log) - 1;
+    replay.change.next->epoch = md_log_epoch(local->log);
+    replay.change.next->timestamp_ms = replay.timestamp_ms;
+    replay.change.next = NULL;
+
+end:
+    image_change_end(&replay.change);
+    return status;
+}
+
+/* ---- registration ---- */
+
+/* The feature levels this program supports: a controller that reads this log must not raise one above them.
+ */
+static const struct {
+    const char *name;
+    int16_t min, max;
+} supported_features[] = {
+    {"metadata.version", METADATA_VERSION_MIN, METADATA_VERSION_MAX},
+    {"kraft.version", 0, 1},
+    {"group.version", 0, 1},
+    {"transaction.version", 0, 2},
+    {"eligible.leader.replicas.version", 0, 1},
+    {"share.version", 0, 1},
+    {"streams.version", 0, 1},
+};
+#define SUPPORTED_FEATURES (sizeof supported_features / sizeof supported_features[0])
+
+/* Returns the epoch of the registration. */
+static int64_t add_registration(struct md_write *write, const struct metadata_registration *registration)
+{
+    struct metadata *md = write->md;
+    struct md_local *local = md_local_of(md);
+    struct register_broker_record_broker_endpoint *endpoints =
+        calloc(registration->endpoint_count + 1, sizeof *endpoints);
+    struct register_broker_record_broker_feature features[SUPPORTED_FEATURES];
+    struct register_broker_record record;
+    struct broker_registration_change_record change;
+
+    if (endpoints == NULL) {
+        write->status = PST_NOMEM;
+        return -1;
+    }
+    message_init(&register_broker_record_schema, &record);
+    for (unsigned i = 0; i < registration->endpoint_count; i++) {
+        const struct metadata_endpoint *from = &registration->endpoints[i];
+
+        endpoints[i] =
+            (struct register_broker_record_broker_endpoint){.name = from->name,
+                                                            .host = from->host,
+                                                            .port = from->port,
+                                                            .security_protocol = from->security_protocol};
+    }
+    for (size_t i = 0; i < SUPPORTED_FEATURES; i++)
+        features[i] = (struct register_broker_record_broker_feature){
+            .name = str_of(supported_features[i].name),
+            .min_supported_version = supported_features[i].min,
+            .max_supported_version = supported_features[i].max};
+    record.broker_id = md->settings.node_id;
+    record.incarnation_id = uuid_random();
+    record.broker_epoch = md_log_end(local->log) + record_batch_builder_count(local->builder);
+    record.end_points = endpoints;
+    record.end_points_count = (int32_t)registration->endpoint_count;
+    record.features = features;
+    record.features_count = (int32_t)SUPPORTED_FEATURES;
+    record.rack = registration->rack;
+    record.fenced = true;
+    record.log_dirs = md->directories;
+    record.log_dirs_count = (int32_t)md->directory_count;
+    md_write_add(write, RECORD_REGISTER_BROKER, REGISTER_BROKER_VERSION, &register_broker_record_schema,
+                 &record);
+    message_init(&broker_registration_change_record_schema, &change);
+    change.broker_id = md->settings.node_id;
+    change.broker_epoch = record.broker_epoch;
+    change.fenced = -1;
+    md_write_add(write, RECORD_BROKER_REGISTRATION_CHANGE, 1, &broker_registration_change_record_schema,
+                 &change);
+    free(endpoints);
+    return record.broker_epoch;
+}
+
+struct leading {
+    struct md_write *write;
+    bool unclean;
+};
+
+/* Takes the lead of partitions that have no leader and of which we are in sync, and begins a new leader epoch
+ * where records may have been lost. */
+static bool lead_topic(void *arg, const struct metadata_topic *topic)
+{
+    const struct leading *leading = arg;
+    int32_t us = leading->write->md->settings.node_id;
+
+    for (int32_t i = 0; i < topic->partition_count; i++) {
+        const struct metadata_partition *p = topic->partitions[i];
+        struct partition_change_record record;
+        bool ours = p->leader == us && leading->unclean;
+        bool vacant = p->leader == METADATA_NO_LEADER &&
+                      (metadata_ids_have(p->isr, p->isr_count, us) ||
+                       (p->isr_count == 0 && metadata_ids_have(p->eligible, p->eligible_count, us)));
+        int32_t isr[] = {us};
+
+        if (!ours && !vacant)
+            continue;
+        message_init(&partition_change_record_schema, &record);
+        record.topic_id = topic->id;
+        record.partition_id = i;
+        record.leader = us;
+        if (p->isr_count == 0) {
+            record.isr = isr;
+            record.isr_count = 1;
+        }
+        md_write_add(leading->write, RECORD_PARTITION_CHANGE,
+                     md_partition_version(md_write_image(leading->write), false),
+                     &partition_change_record_schema, &record);
+    }
+    return leading->write->status == PST_OK;
+}
+
+static void md_local_register(struct metadata *md, const struct metadata_registration *registration,
+                              struct metadata_intent *intent)
+{
+    const struct metadata_image *before = metadata_acquire(md);
+    struct md_write write;
+    struct leading leading = {&write, registration->unclean};
+    int64_t epoch;
+
+    md_note_directories(md, registration);
+    md_write_begin(md, &write);
+    epoch = add_registration(&write, registration);
+    metadata_topic_each(before, lead_topic, &leading);
+    if (md_write_end(&write, false, intent) == KAFKA_NONE)
+        atomic_store_explicit(&md->broker_epoch, epoch, memory_order_relaxed);
+    metadata_release(before);
+    md_answer(md, intent);
+}
+
+/* Nobody else has to agree, nor to take over. */
+static void md_local_unfence(struct metadata *md, struct metadata_intent *intent)
+{
+    md_answer_error(md, intent, KAFKA_NONE, NULL);
+}
+
+static void md_local_leave(struct metadata *md, int64_t timeout_ms, struct metadata_intent *intent)
+{
+    (void)timeout_ms;
+    md_answer_error(md, intent, KAFKA_NONE, NULL);
+}
+
+static void md_local_note_offline_directory(struct metadata *md, const struct uuid *directory)
+{
+    (void)md;
+    (void)directory;
+}
+
+static void md_local_note_cordoned_directories(struct metadata *md, const struct uuid *directories,
+                                               unsigned count)
+{
+    (void)directories;
+    md->cordoned_count = count;
+}
+
+/* ---- producer ids ---- */
+
+static void md_local_allocate_producer_ids(struct metadata *md, int64_t *ret_first,
+                                           struct metadata_intent *intent)
+{
+    int64_t first = metadata_next_producer_id(md->image);
+    struct producer_ids_record record;
+    struct md_write write;
+
+    if (first > INT64_MAX - METADATA_PRODUCER_ID_BLOCK) {
+        md_answer_error(md, intent, KAFKA_UNKNOWN_SERVER_ERROR, "All producer ids have been used.");
+        return;
+    }
+    message_init(&producer_ids_record_schema, &record);
+    record.broker_id = md->settings.node_id;
+    record.broker_epoch = metadata_broker_epoch(md);
+    record.next_producer_id = first + METADATA_PRODUCER_ID_BLOCK;
+    md_write_begin(md, &write);
+    md_write_add(&write, RECORD_PRODUCER_IDS, 0, &producer_ids_record_schema, &record);
+    if (md_write_end(&write, false, intent) == KAFKA_NONE)
+        *ret_first = first;
+    md_answer(md, intent);
+}
+
+/* ---- life ---- */
+
+static void md_local_close(struct metadata *md)
+{
+    struct md_local *local = md_local_of(md);
+
+    md_log_close(local->log);
+    record_batch_builder_free(local->builder);
+    buf_free(&local->frame);
+    free((char *)(uintptr_t)local->voters.at);
+    md_end(md);
+    free(local);
+}
+
+static bool md_local_is_offline(const struct metadata *md)
+{
+    return md_log_is_offline(CONTAINER_OF(md, const struct md_local, md)->log);
+}
+
+static const struct metadata_provider local_provider = {
+    .close = md_local_close,
+    .is_offline = md_local_is_offline,
+    .snapshot = md_local_snapshot,
+    .register_broker = md_local_register,
+    .unfence = md_local_unfence,
+    .leave = md_local_leave,
+    .note_offline_directory = md_local_note_offline_directory,
+    .note_cordoned_directories = md_local_note_cordoned_directories,
+    .create_topics = md_local_create_topics,
+    .assign_directories = md_local_assign_directories,
+    .raise_leader_epochs = md_local_raise_leader_epochs,
+    .allocate_producer_ids = md_local_allocate_producer_ids,
+};
+
+/* Reads everything; with `begin` a new epoch begins, and the log may be written.  *ret is there on failure,
+ * too; NULL: no memory. */
+static enum pst_status open_local(const struct metadata_settings *settings, bool begin, struct md_local **ret,
+                                  char **ret_text)
+{
+    struct md_local *local = calloc(1, sizeof *local);
+    char reason[MD_REASON_MAX] = "";
+    char *path = NULL;
+    bool open_transaction;
+    enum pst_status status;
+
+    *ret = local;
+    if (local == NULL)
+        return PST_NOMEM;
+    buf_init(&local->frame, METADATA_BATCH_BYTES_MAX);
+    local->builder = record_batch_builder_new();
+    status = md_begin(&local->md, &local_provider, settings);
+    if (status == PST_OK &&
+        (local->builder == NULL || asprintf(&path, "%s/" METADATA_DIR_NAME, settings->dir) < 0))
+        status = PST_NOMEM;
+    if (status == PST_OK && incarnation_was_here(path)) {
+        snprintf(reason, sizeof reason,
+                 "this broker belongs to the cluster of some controllers: set process.roles=broker and "
+                 "controller.quorum.bootstrap.servers, or give it other log.dirs to be a cluster of its own");
+        status = PST_INVALID;
+    }
+    if (status == PST_OK)
+        status = replay_all(local, path, &open_transaction, reason);
+    free(path);
+    if (status == PST_OK && begin)
+        status = begin_epoch(local, open_transaction);
+    if (status == PST_OK)
+        md_note_seen(&local->md, local->md.image->offset);
+    else if (reason[0] != '\0')
+        *ret_text = str_dup(str_of(reason));
+    return status;
+}
+
+enum pst_status md_local_open(const struct metadata_settings *settings, struct metadata **ret,
+                              char **ret_text)
+{
+    struct md_local *local;
+    enum pst_status status = open_local(settings, true, &local, ret_text);
+
+    if (status == PST_OK)
+        *ret = &local->md;
+    else if (local != NULL)
+        md_local_close(&local->md);
+    return status;
+}
+
+enum pst_status metadata_read(const struct metadata_settings *settings, const struct metadata_image **ret,
+                              char **ret_text)
+{
+    struct md_local *local;
+    enum pst_status status;
+
+    *ret_text = NULL;
+    status = open_local(settings, false, &local, ret_text);
+    if (status == PST_OK)
+        *ret = metadata_acquire(&local->md);
+    if (local != NULL)
+        md_local_close(&local->md);
+    return status;
+}

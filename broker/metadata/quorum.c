@@ -1,0 +1,458 @@
+#include "broker/metadata/quorum.h"
+
+#include "broker/metadata/incarnation.h"
+#include "common/os/logger.h"
+#include "protocol/error_codes.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define TICK_US 1000000
+
+/* ---- waiting for an image ---- */
+
+static void end_wait(struct md_quorum *quorum, struct quorum_wait *wait)
+{
+    struct metadata_intent *intent = wait->intent;
+    int16_t error = wait->error;
+    const char *text = wait->text;
+
+    list_remove(&wait->link);
+    atomic_fetch_sub(&quorum->waiting_count, 1);
+    if (wait->release != NULL)
+        wait->release(wait);
+    md_answer_error(&quorum->md, intent, error, text);
+}
+
+void quorum_wait_for(struct md_quorum *quorum, struct quorum_wait *wait)
+{
+    list_push_back(&quorum->waiting, &wait->link);
+    atomic_fetch_add(&quorum->waiting_count, 1);
+    quorum_look_at_waiting(quorum);
+}
+
+/* Whether it ends now, in whatever way. */
+static bool wait_is_over(struct md_quorum *quorum, struct quorum_wait *wait)
+{
+    if (quorum->has_failed) {
+        wait->error = KAFKA_UNKNOWN_SERVER_ERROR;
+        wait->text = quorum->text;
+        return true;
+    }
+    if (wait->is_over(quorum, wait) || clock_monotonic_us(quorum->md.settings.clock) >= wait->until_us)
+        return true;
+    if (quorum->has_ended) {
+        wait->error = KAFKA_UNKNOWN_SERVER_ERROR;
+        wait->text = "This broker stops.";
+    }
+    return quorum->has_ended;
+}
+
+static struct quorum_wait *find_ended_wait(struct md_quorum *quorum)
+{
+    LIST_FOR_EACH (link, &quorum->waiting) {
+        struct quorum_wait *wait = CONTAINER_OF(link, struct quorum_wait, link);
+
+        if (wait_is_over(quorum, wait))
+            return wait;
+    }
+    return NULL;
+}
+
+void quorum_look_at_waiting(struct md_quorum *quorum)
+{
+    struct quorum_wait *wait;
+
+    while ((wait = find_ended_wait(quorum)) != NULL) /* an answer may change the list */
+        end_wait(quorum, wait);
+}
+
+void quorum_fail(struct md_quorum *quorum, const char *reason)
+{
+    if (quorum->has_failed)
+        return;
+    LOG_ERROR("metadata.failed", "reason=\"%s\"", reason);
+    snprintf(quorum->text, sizeof quorum->text, "%s", reason);
+    quorum->has_failed = true;
+    member_fence(quorum->member);
+    quorum_look_at_waiting(quorum);
+}
+
+static void run_tick(struct worker_job *job)
+{
+    struct md_quorum *quorum = CONTAINER_OF(job, struct md_quorum, news.tick);
+
+    atomic_store(&quorum->news.tick_is_queued, false);
+    quorum_look_at_waiting(quorum);
+}
+
+static void on_quorum_timer(struct timer *timer)
+{
+    struct md_quorum *quorum = CONTAINER_OF(timer, struct md_quorum, timer);
+    struct reactor *reactor = peers_reactor(quorum->md.settings.peers);
+
+    if (atomic_load(&quorum->waiting_count) > 0 && !atomic_exchange(&quorum->news.tick_is_queued, true))
+        workers_submit(quorum->md.settings.control, &quorum->news.tick);
+    reactor_arm(reactor, &quorum->timer, reactor_now_us(reactor) + TICK_US);
+}
+
+/* ---- registration ---- */
+
+static int16_t served_max(struct str feature)
+{
+    unsigned count;
+    const struct served_level *served = member_served_levels(&count);
+
+    for (unsigned i = 0; i < count; i++) {
+        if (str_equal_text(feature, served[i].name))
+            return served[i].max;
+    }
+    return 0;
+}
+
+/* Features that are on and not served here; fills quorum->text. */
+static bool has_foreign_features(struct md_quorum *quorum)
+{
+    const struct metadata_image *image = quorum->md.image;
+    struct buf names, flags;
+    bool has_some;
+
+    buf_init(&names, sizeof quorum->text / 4);
+    buf_init(&flags, sizeof quorum->text / 4);
+    for (unsigned i = 0; i < metadata_feature_count(image); i++) {
+        struct metadata_feature feature = metadata_feature_at(image, i);
+        int16_t max = served_max(feature.name);
+
+        if (feature.level <= max)
+            continue;
+        buf_printf(&names, "%s%.*s %d", names.length > 0 ? ", " : "", STR_FORMAT(feature.name),
+                   feature.level);
+        buf_printf(&flags, " --feature %.*s=%d", STR_FORMAT(feature.name), max);
+    }
+    has_some = names.length > 0;
+    if (has_some)
+        snprintf(quorum->text, sizeof quorum->text,
+                 "the cluster uses %.*s, which this broker does not serve: lower it with \"kafka-features.sh "
+                 "--bootstrap-controller HOST:PORT downgrade%.*s\", or format new controllers with "
+                 "\"kafka-storage.sh format%.*s\"",
+                 STR_FORMAT(buf_view(&names)), STR_FORMAT(buf_view(&flags)), STR_FORMAT(buf_view(&flags)));
+    buf_free(&names);
+    buf_free(&flags);
+    return has_some;
+}
+
+static const struct metadata_broker *own_registration(const struct md_quorum *quorum)
+{
+    const struct metadata_broker *broker =
+        metadata_broker_find(quorum->md.image, quorum->md.settings.node_id);
+    int64_t epoch = metadata_broker_epoch(&quorum->md);
+
+    return broker != NULL && epoch >= 0 && broker->epoch == epoch ? broker : NULL;
+}
+
+static bool registration_is_over(struct md_quorum *quorum, struct quorum_wait *wait)
+{
+    const struct quorum_news *news = &quorum->news;
+    const struct metadata_broker *broker;
+
+    if (!quorum->has_answer)
+        return false;
+    if (news->error == KAFKA_NONE) {
+        broker = own_registration(quorum);
+        return quorum->is_caught_up && broker != NULL && broker->fenced;
+    }
+    /* The controllers do not say which feature keeps us out: the image does, as soon as it has them. */
+    if (news->error == KAFKA_UNSUPPORTED_VERSION && metadata_feature_count(quorum->md.image) == 0)
+        return false;
+    wait->error = news->error;
+    wait->text =
+        news->error == KAFKA_UNSUPPORTED_VERSION && has_foreign_features(quorum) ? quorum->text : news->text;
+    return true;
+}
+
+static void run_registered(struct worker_job *job)
+{
+    struct md_quorum *quorum = CONTAINER_OF(job, struct md_quorum, news.registered);
+
+    quorum->has_answer = true;
+    if (quorum->news.error == KAFKA_NONE) {
+        atomic_store_explicit(&quorum->md.broker_epoch, quorum->news.epoch, memory_order_relaxed);
+        incarnation_save(quorum->md.settings.files, quorum->copy_dir, &quorum->lock, quorum->news.epoch);
+    }
+    quorum_look_at_waiting(quorum);
+}
+
+static void run_caught_up(struct worker_job *job)
+{
+    struct md_quorum *quorum = CONTAINER_OF(job, struct md_quorum, news.caught_up);
+
+    quorum->is_caught_up = true;
+    quorum_look_at_waiting(quorum);
+}
+
+static void on_caught_up(void *arg)
+{
+    struct md_quorum *quorum = arg;
+
+    workers_submit(quorum->md.settings.control, &quorum->news.caught_up);
+}
+
+static void on_registered(void *arg, int16_t error, const char *text, int64_t epoch)
+{
+    struct md_quorum *quorum = arg;
+
+    quorum->news.error = error;
+    quorum->news.text = text;
+    quorum->news.epoch = epoch;
+    workers_submit(quorum->md.settings.control, &quorum->news.registered);
+}
+
+static void quorum_register(struct metadata *md, const struct metadata_registration *registration,
+                            struct metadata_intent *intent)
+{
+    struct md_quorum *quorum = md_quorum_of(md);
+    int64_t dead_epoch = registration->lock.st_ino == 0 || quorum->has_answer
+                             ? -1
+                             : incarnation_dead_epoch(quorum->copy_dir, &registration->lock);
+
+    /* Only one start tries: each attempt prolongs the session that a new incarnation waits for. */
+    if (dead_epoch >= 0)
+        incarnation_forget(md->settings.files, quorum->copy_dir);
+    quorum->lock = registration->lock;
+    quorum->has_answer = quorum->is_caught_up = false;
+    md_note_directories(md, registration);
+    quorum->registering =
+        (struct quorum_wait){.intent = intent, .is_over = registration_is_over, .until_us = INT64_MAX};
+    member_register(quorum->member, registration, dead_epoch);
+    quorum_wait_for(quorum, &quorum->registering);
+}
+
+static bool image_shows_us_serving(struct md_quorum *quorum, struct quorum_wait *wait)
+{
+    const struct metadata_broker *broker = own_registration(quorum);
+
+    (void)wait;
+    return broker != NULL && !broker->fenced;
+}
+
+void quorum_look_at_fencing(struct md_quorum *quorum)
+{
+    const struct metadata_broker *broker = own_registration(quorum);
+    bool had_clients = quorum->has_clients;
+
+    if (quorum->unfencing.intent == NULL) /* what is read here happened in the life before this start */
+        return;
+    quorum->has_clients = broker != NULL && !broker->fenced;
+    if (!had_clients || quorum->has_clients || quorum->leaving != NULL || quorum->has_failed)
+        return;
+    LOG_WARN("cluster.fenced",
+             "node=%" PRId32
+             " reason=\"the controllers have not heard of it in time\" effect=\"others lead its partitions\"",
+             quorum->md.settings.node_id);
+    member_unfence(quorum->member);
+}
+
+static void quorum_unfence(struct metadata *md, struct metadata_intent *intent)
+{
+    struct md_quorum *quorum = md_quorum_of(md);
+
+    quorum->unfencing =
+        (struct quorum_wait){.intent = intent, .is_over = image_shows_us_serving, .until_us = INT64_MAX};
+    member_unfence(quorum->member);
+    quorum_wait_for(quorum, &quorum->unfencing);
+}
+
+static void run_left(struct worker_job *job)
+{
+    struct md_quorum *quorum = CONTAINER_OF(job, struct md_quorum, news.left);
+
+    quorum->has_ended = true;
+    if (metadata_broker_epoch(&quorum->md) >= 0) /* the next start has no predecessor to fence */
+        incarnation_forget(quorum->md.settings.files, quorum->copy_dir);
+    quorum_look_at_waiting(quorum);
+    md_answer_error(&quorum->md, quorum->leaving, KAFKA_NONE, NULL);
+}
+
+static void on_left(void *arg)
+{
+    struct md_quorum *quorum = arg;
+
+    workers_submit(quorum->md.settings.control, &quorum->news.left);
+}
+
+static void quorum_leave(struct metadata *md, int64_t timeout_ms, struct metadata_intent *intent)
+{
+    struct md_quorum *quorum = md_quorum_of(md);
+
+    quorum->leaving = intent;
+    member_leave(quorum->member, timeout_ms);
+}
+
+static void quorum_note_offline_directory(struct metadata *md, const struct uuid *directory)
+{
+    member_note_offline(md_quorum_of(md)->member, directory);
+}
+
+static void quorum_note_cordoned_directories(struct metadata *md, const struct uuid *directories,
+                                             unsigned count)
+{
+    member_note_cordoned(md_quorum_of(md)->member, directories, count);
+}
+
+/* ---- life ---- */
+
+static void run_faulty(struct worker_job *job)
+{
+    struct md_quorum *quorum = CONTAINER_OF(job, struct md_quorum, news.faulty);
+
+    quorum_fail(quorum, quorum->news.fault);
+}
+
+static void on_quorum_fault(void *arg, const char *text)
+{
+    struct md_quorum *quorum = arg;
+
+    if (atomic_exchange(&quorum->news.is_faulty, true))
+        return;
+    snprintf(quorum->news.fault, sizeof quorum->news.fault, "%s", text);
+    workers_submit(quorum->md.settings.control, &quorum->news.faulty);
+}
+
+static int64_t quorum_seen_offset(void *arg)
+{
+    return metadata_seen_offset(&((struct md_quorum *)arg)->md);
+}
+
+static bool quorum_is_offline(const struct metadata *md)
+{
+    return CONTAINER_OF(md, const struct md_quorum, md)->has_failed;
+}
+
+/* Only controllers begin epochs. */
+static void quorum_raise_leader_epochs(struct metadata *md, const struct metadata_leader_epoch *epochs,
+                                       unsigned count, struct metadata_intent *intent)
+{
+    (void)epochs;
+    (void)count;
+    md_answer_error(md, intent, KAFKA_NONE, NULL);
+}
+
+static void quorum_close(struct metadata *md)
+{
+    struct md_quorum *quorum = md_quorum_of(md);
+    enum pst_status status = PST_OK;
+
+    /* others still use the reactor's heap of timers */
+    reactor_disarm(peers_reactor(md->settings.peers), &quorum->timer);
+    observer_free(quorum->observer);
+    member_free(quorum->member);
+    if (quorum->observer != NULL && !quorum->has_failed && quorum->applied.offset > quorum->copied_offset)
+        status = quorum_save_copy(md);
+    if (status != PST_OK)
+        LOG_WARN("metadata.copy", "dir=%s reason=\"%s\"", quorum->copy_dir, pst_status_text(status));
+    quorum_feed_free(quorum);
+    free(quorum->copy_dir);
+    md_end(md);
+    free(quorum);
+}
+
+static const struct metadata_provider quorum_provider = {
+    .close = quorum_close,
+    .is_offline = quorum_is_offline,
+    .snapshot = quorum_save_copy,
+    .register_broker = quorum_register,
+    .unfence = quorum_unfence,
+    .leave = quorum_leave,
+    .note_offline_directory = quorum_note_offline_directory,
+    .note_cordoned_directories = quorum_note_cordoned_directories,
+    .create_topics = quorum_create_topics,
+    .assign_directories = quorum_assign_directories,
+    .raise_leader_epochs = quorum_raise_leader_epochs,
+    .allocate_producer_ids = quorum_allocate_producer_ids,
+};
+
+static void start_ticking(void *arg)
+{
+    on_quorum_timer(&((struct md_quorum *)arg)->timer);
+}
+
+/* The network comes last: nothing is asked when the disk has failed. */
+static enum pst_status join_quorum(struct md_quorum *quorum, char *reason)
+{
+    const struct metadata_settings *settings = &quorum->md.settings;
+    struct member_settings member = {.peers = settings->peers,
+                                     .options = settings->options,
+                                     .cluster_id = settings->cluster_id,
+                                     .node_id = settings->node_id,
+                                     .arg = quorum,
+                                     .applied_offset = quorum_seen_offset,
+                                     .on_registered = on_registered,
+                                     .on_caught_up = on_caught_up,
+                                     .on_fault = on_quorum_fault,
+                                     .on_left = on_left};
+    struct observer_settings observer = {.peers = settings->peers,
+                                         .options = settings->options,
+                                         .cluster_id = settings->cluster_id,
+                                         .node_id = settings->node_id,
+                                         .directory = settings->directory,
+                                         .arg = quorum,
+                                         .has_room = quorum_has_room,
+                                         .take_batches = quorum_take_batches,
+                                         .take_snapshot = quorum_take_snapshot,
+                                         .on_fault = on_quorum_fault};
+    struct buf messages;
+    enum pst_status status = PST_NOMEM;
+
+    buf_init(&messages, MD_REASON_MAX);
+    quorum->member = member_new(&member);
+    if (quorum->member != NULL)
+        status = observer_start(&observer, quorum->applied, &quorum->observer, &messages);
+    if (status == PST_OK)
+        reactor_run(peers_reactor(settings->peers), start_ticking, quorum);
+    else
+        snprintf(reason, MD_REASON_MAX, "%.*s", STR_FORMAT(buf_view(&messages)));
+    buf_free(&messages);
+    return status;
+}
+
+enum pst_status md_quorum_open(const struct metadata_settings *settings, struct metadata **ret,
+                               char **ret_text)
+{
+    struct md_quorum *quorum = calloc(1, sizeof *quorum);
+    char reason[MD_REASON_MAX] = "";
+    enum pst_status status;
+
+    if (quorum == NULL)
+        return PST_NOMEM;
+    list_init(&quorum->waiting);
+    timer_init(&quorum->timer, on_quorum_timer);
+    quorum->news.registered.run = run_registered;
+    quorum->news.caught_up.run = run_caught_up;
+    quorum->news.left.run = run_left;
+    quorum->news.faulty.run = run_faulty;
+    quorum->news.tick.run = run_tick;
+    quorum_feed_init(quorum);
+    status = md_begin(&quorum->md, &quorum_provider, settings);
+    if (status == PST_OK && asprintf(&quorum->copy_dir, "%s/" METADATA_DIR_NAME, settings->dir) < 0)
+        status = PST_NOMEM;
+    if (status == PST_OK && metadata_was_alone(settings->dir, settings->node_id)) {
+        snprintf(reason, sizeof reason,
+                 "%s has the topics of a node that was a cluster of its own, and the controllers do not know "
+                 "them: give this broker other log.dirs",
+                 quorum->copy_dir);
+        status = PST_INVALID;
+    }
+    if (status == PST_OK)
+        status = quorum_load_copy(quorum, reason);
+    if (status == PST_OK)
+        status = join_quorum(quorum, reason);
+    if (status != PST_OK) {
+        if (reason[0] != '\0')
+            *ret_text = str_dup(str_of(reason));
+        quorum_close(&quorum->md);
+        return status;
+    }
+    *ret = &quorum->md;
+    return PST_OK;
+}

@@ -1,0 +1,442 @@
+#include "broker/partition/isr.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define NEVER_MS INT64_MIN
+
+void replication_init(struct replication *replication, int64_t high_watermark)
+{
+    *replication = (struct replication){.leader = METADATA_NO_LEADER,
+                                        .leader_epoch = -1,
+                                        .partition_epoch = -1,
+                                        .min_in_sync = 1,
+                                        .high_watermark = high_watermark};
+}
+
+void replication_free(struct replication *replication)
+{
+    free(replication->followers);
+    replication->followers = NULL;
+    replication->follower_count = 0;
+}
+
+static struct follower *find_follower(const struct replication *replication, int32_t id)
+{
+    for (int32_t i = 0; i < replication->follower_count; i++)
+        if (replication->followers[i].id == id)
+            return &replication->followers[i];
+    return NULL;
+}
+
+/* ---- who leads ---- */
+
+/* Nothing is known of a follower until it fetches.  Members of the ISR get as long as others to come. */
+static struct follower new_follower(int32_t id, bool in_sync, int64_t now_ms)
+{
+    return (struct follower){.id = id,
+                             .in_sync = in_sync,
+                             .proposed_epoch = -1,
+                             .broker_epoch = -1,
+                             .start_offset = -1,
+                             .end_offset = -1,
+                             .our_end = -1,
+                             .fetched_ms = NEVER_MS,
+                             .caught_up_ms = in_sync ? now_ms : NEVER_MS};
+}
+
+/* `anew`: what was known of them is forgotten. */
+static bool take_followers(struct replication *replication, const struct replication_env *env,
+                           const struct metadata_partition *assigned, bool anew, int64_t now_ms)
+{
+    struct follower *followers = NULL;
+    int32_t count = 0;
+
+    if (assigned->replica_count > REPLICAS_MAX)
+        return false;
+    if (assigned->replica_count > 1) {
+        followers = calloc((size_t)assigned->replica_count, sizeof *followers);
+        if (followers == NULL)
+            return false;
+    }
+    for (int32_t i = 0; i < assigned->replica_count; i++) {
+        int32_t id = assigned->replicas[i];
+        const struct follower *known = anew ? NULL : find_follower(replication, id);
+
+        if (id == env->node_id)
+            continue;
+        followers[count++] =
+            known != NULL
+                ? *known
+                : new_follower(id, metadata_ids_have(assigned->isr, assigned->isr_count, id), now_ms);
+    }
+    free(replication->followers);
+    replication->followers = followers;
+    replication->follower_count = count;
+    return true;
+}
+
+static void commit_isr(struct replication *replication, const int32_t *isr, int32_t count)
+{
+    for (int32_t i = 0; i < replication->follower_count; i++) {
+        struct follower *follower = &replication->followers[i];
+
+        follower->in_sync = metadata_ids_have(isr, count, follower->id);
+        follower->proposed = false;
+    }
+    replication->isr_state = ISR_COMMITTED;
+}
+
+static enum replication_turn lead(struct replication *replication, const struct replication_env *env,
+                                  const struct metadata_partition *assigned, int64_t now_ms)
+{
+    bool begins = replication->role != REPLICA_LEADS || assigned->leader_epoch != replication->leader_epoch;
+
+    if (!take_followers(replication, env, assigned, begins, now_ms))
+        return TURN_FAILED;
+    /* The same partition epoch again tells nothing of the set that we may have proposed after it. */
+    if (begins || assigned->partition_epoch > replication->partition_epoch)
+        commit_isr(replication, assigned->isr, assigned->isr_count);
+    if (!begins)
+        return TURN_NONE;
+    if (replication->role != REPLICA_LEADS)
+        replication->led_since = assigned->leader_epoch;
+    replication->role = REPLICA_LEADS;
+    replication->epoch_start = INT64_MAX;
+    return TURN_LEADS;
+}
+
+static void stop_leading(struct replication *replication, enum replica_role role)
+{
+    replication_free(replication);
+    replication->role = role;
+    replication->isr_state = ISR_COMMITTED;
+}
+
+enum replication_turn replication_assign(struct replication *replication, const struct replication_env *env,
+                                         const struct metadata_partition *assigned, int32_t min_in_sync,
+                                         int64_t now_ms)
+{
+    bool is_replica = metadata_ids_have(assigned->replicas, assigned->replica_count, env->node_id);
+    enum replica_role role =
+        is_replica && assigned->leader != METADATA_NO_LEADER ? REPLICA_FOLLOWS : REPLICA_IDLE;
+    enum replication_turn turn = TURN_NONE;
+
+    replication->min_in_sync = min_in_sync;
+    if (assigned->partition_epoch < replication->partition_epoch ||
+        assigned->leader_epoch < replication->leader_epoch)
+        return TURN_NONE;
+    if (is_replica && assigned->leader == env->node_id) {
+        turn = lead(replication, env, assigned, now_ms);
+        if (turn == TURN_FAILED)
+            stop_leading(replication, REPLICA_IDLE);
+    } else {
+        if (role != replication->role || assigned->leader_epoch != replication->leader_epoch)
+            turn = role == REPLICA_FOLLOWS ? TURN_FOLLOWS : TURN_IDLE;
+        stop_leading(replication, role);
+    }
+    replication->leader = assigned->leader;
+    replication->leader_epoch = assigned->leader_epoch;
+    replication->partition_epoch = assigned->partition_epoch;
+    return turn;
+}
+
+void replication_begin_epoch(struct replication *replication, int64_t end_offset)
+{
+    replication->epoch_start = end_offset;
+}
+
+int32_t replication_count_in_sync(const struct replication *replication)
+{
+    int32_t count = replication->role == REPLICA_LEADS;
+
+    for (int32_t i = 0; i < replication->follower_count; i++)
+        count += replication->followers[i].in_sync;
+    return count;
+}
+
+int32_t replication_needed(const struct replication *replication)
+{
+    int32_t replicas = replication->follower_count + 1;
+
+    return replication->min_in_sync < replicas ? replication->min_in_sync : replicas;
+}
+
+bool replication_lacks_replicas(const struct replication *replication)
+{
+    return replication->role == REPLICA_LEADS &&
+           replication_count_in_sync(replication) < replication_needed(replication);
+}
+
+/* ---- the high watermark ---- */
+
+static bool is_caught_up(const struct follower *follower, const struct replication_env *env,
+                         int64_t end_offset, int64_t now_ms)
+{
+    return follower->end_offset == end_offset ||
+           (follower->caught_up_ms != NEVER_MS && now_ms - follower->caught_up_ms <= env->lag_max_ms);
+}
+
+/* In the life in which it has fetched. */
+static bool may_join(const struct follower *follower, const struct replication_env *env)
+{
+    struct replica_broker broker = env->find_broker(env->arg, follower->id);
+
+    return follower->has_come && broker.epoch >= 0 && !broker.leaving &&
+           (follower->broker_epoch == -1 || follower->broker_epoch == broker.epoch);
+}
+
+/* An expansion that is proposed counts already, a shrinking not yet: whichever the controller has taken,
+ * nobody who may be elected is passed.  Who is about to join is waited for as well, but not who has yet to
+ * reach the mark. */
+static bool is_waited_for(const struct replication *replication, const struct replication_env *env,
+                          const struct follower *follower, int64_t end_offset, int64_t now_ms)
+{
+    return follower->in_sync || follower->proposed ||
+           (follower->end_offset >= replication->high_watermark &&
+            is_caught_up(follower, env, end_offset, now_ms) && may_join(follower, env));
+}
+
+bool replication_move_mark(struct replication *replication, const struct replication_env *env,
+                           int64_t end_offset, int64_t now_ms)
+{
+    int64_t mark = end_offset;
+
+    /* Below the minimum it stands still: so who has left since stays eligible, having all there is below the
+     * mark. */
+    if (replication->role != REPLICA_LEADS || replication_lacks_replicas(replication))
+        return false;
+    for (int32_t i = 0; i < replication->follower_count && mark > replication->high_watermark; i++) {
+        const struct follower *follower = &replication->followers[i];
+
+        if (follower->end_offset < mark && is_waited_for(replication, env, follower, end_offset, now_ms))
+            mark = follower->end_offset;
+    }
+    if (mark <= replication->high_watermark)
+        return false;
+    replication->high_watermark = mark;
+    return true;
+}
+
+bool replication_leads_alone(const struct replication *replication)
+{
+    for (int32_t i = 0; i < replication->follower_count; i++)
+        if (replication->followers[i].in_sync || replication->followers[i].proposed)
+            return false;
+    return replication->role == REPLICA_LEADS;
+}
+
+int64_t replication_start_everywhere(const struct replication *replication, const struct replication_env *env,
+                                     int64_t start_offset)
+{
+    for (int32_t i = 0; i < replication->follower_count; i++) {
+        const struct follower *follower = &replication->followers[i];
+
+        if (follower->start_offset < start_offset && env->find_broker(env->arg, follower->id).epoch >= 0)
+            start_offset = follower->start_offset;
+    }
+    return start_offset;
+}
+
+/* ---- who is in sync ---- */
+
+static void propose(struct replication *replication, const bool *members)
+{
+    for (int32_t i = 0; i < replication->follower_count; i++) {
+        struct follower *follower = &replication->followers[i];
+
+        follower->proposed = members[i];
+        follower->proposed_epoch = follower->broker_epoch; /* a later life may lack what this one has */
+    }
+    replication->isr_state = ISR_PROPOSED;
+    replication->isr_change++;
+}
+
+static void propose_with(struct replication *replication, const struct follower *joining)
+{
+    bool members[REPLICAS_MAX];
+
+    for (int32_t i = 0; i < replication->follower_count; i++)
+        members[i] = replication->followers[i].in_sync || &replication->followers[i] == joining;
+    propose(replication, members);
+}
+
+/* It has all there is below `offset`. */
+static void note_progress(struct follower *follower, const struct follower_fetch *fetch, int64_t end_offset,
+                          int64_t now_ms)
+{
+    if (fetch->offset >= end_offset)
+        follower->caught_up_ms = now_ms;
+    else if (follower->has_come && fetch->offset >= follower->our_end &&
+             follower->fetched_ms > follower->caught_up_ms)
+        follower->caught_up_ms = follower->fetched_ms; /* under steady load it never has the very end */
+    follower->has_come = true;
+    follower->broker_epoch = fetch->broker_epoch;
+    follower->start_offset = fetch->log_start_offset;
+    follower->end_offset = fetch->offset;
+    follower->fetched_ms = now_ms;
+    if (end_offset > follower->our_end)
+        follower->our_end = end_offset;
+}
+
+int16_t replication_take_fetch(struct replication *replication, const struct replication_env *env,
+                               const struct follower_fetch *fetch, const struct leader_log *log,
+                               int64_t now_ms, struct epoch_end *ret_diverging)
+{
+    int16_t error = replication_check_leader(replication->role == REPLICA_LEADS, replication->leader_epoch,
+                                             fetch->leader_epoch);
+    struct follower *follower = find_follower(replication, fetch->replica_id);
+
+    *ret_diverging = (struct epoch_end){-1, -1};
+    if (error != KAFKA_NONE)
+        return error;
+    if (follower == NULL) /* it knows more than we do, or less */
+        return KAFKA_UNKNOWN_LEADER_EPOCH;
+    if (fetch->offset < log->start_offset || (fetch->last_epoch >= 0 && log->last.epoch < 0))
+        return KAFKA_OFFSET_OUT_OF_RANGE;
+    if (fetch->last_epoch >= 0 &&
+        (log->last.epoch != fetch->last_epoch || log->last.end_offset < fetch->offset)) {
+        *ret_diverging = log->last;
+        return KAFKA_NONE;
+    }
+    if (fetch->offset > log->end_offset)
+        return KAFKA_OFFSET_OUT_OF_RANGE;
+    if (fetch->broker_epoch != -1 && fetch->broker_epoch < env->find_broker(env->arg, follower->id).epoch)
+        return KAFKA_NOT_LEADER_OR_FOLLOWER; /* from an earlier life */
+    note_progress(follower, fetch, log->end_offset, now_ms);
+    if (replication->isr_state == ISR_COMMITTED && !follower->in_sync &&
+        follower->end_offset >= replication->high_watermark &&
+        follower->end_offset >= replication->epoch_start && may_join(follower, env))
+        propose_with(replication, follower);
+    return KAFKA_NONE;
+}
+
+void replication_drop_laggards(struct replication *replication, const struct replication_env *env,
+                               int64_t end_offset, int64_t now_ms)
+{
+    bool keep[REPLICAS_MAX];
+    bool lag = false;
+
+    if (replication->role != REPLICA_LEADS)
+        return;
+    for (int32_t i = 0; i < replication->follower_count; i++) {
+        struct follower *follower = &replication->followers[i];
+
+        if (follower->in_sync && follower->end_offset == end_offset)
+            follower->caught_up_ms = now_ms;
+    }
+    if (replication->isr_state != ISR_COMMITTED)
+        return;
+    for (int32_t i = 0; i < replication->follower_count; i++) {
+        const struct follower *follower = &replication->followers[i];
+
+        keep[i] = follower->in_sync && is_caught_up(follower, env, end_offset, now_ms);
+        lag |= follower->in_sync && !keep[i];
+    }
+    if (lag)
+        propose(replication, keep);
+}
+
+bool replication_proposal(const struct replication *replication, const struct replication_env *env,
+                          struct isr_proposal *ret)
+{
+    if (replication->role != REPLICA_LEADS || replication->isr_state != ISR_PROPOSED)
+        return false;
+    ret->leader_epoch = replication->leader_epoch;
+    ret->partition_epoch = replication->partition_epoch;
+    ret->recovery_state = 0;
+    ret->change = replication->isr_change;
+    ret->count = 1;
+    ret->members[0] = (struct isr_member){env->node_id, -1};
+    for (int32_t i = 0; i < replication->follower_count; i++) {
+        const struct follower *follower = &replication->followers[i];
+
+        if (follower->proposed)
+            ret->members[ret->count++] = (struct isr_member){follower->id, follower->proposed_epoch};
+    }
+    return true;
+}
+
+void replication_isr_answered(struct replication *replication, const struct isr_proposal *proposal,
+                              int16_t error, const struct isr_committed *committed)
+{
+    if (replication->role != REPLICA_LEADS || replication->isr_state != ISR_PROPOSED ||
+        proposal->change != replication->isr_change)
+        return;
+    switch (error) {
+    case KAFKA_NONE:
+        if (committed->leader_epoch != replication->leader_epoch) { /* a reassignment has ended with it */
+            replication->isr_state = ISR_IN_DOUBT;
+            break;
+        }
+        commit_isr(replication, committed->isr, committed->isr_count);
+        replication->partition_epoch = committed->partition_epoch;
+        break;
+    case KAFKA_INELIGIBLE_REPLICA: /* for sure it was not taken */
+    case KAFKA_OPERATION_NOT_ATTEMPTED:
+        for (int32_t i = 0; i < replication->follower_count; i++)
+            replication->followers[i].proposed = false;
+        replication->isr_state = ISR_COMMITTED;
+        break;
+    case KAFKA_FENCED_LEADER_EPOCH:
+    case KAFKA_INVALID_UPDATE_VERSION:
+    case KAFKA_INVALID_REQUEST:
+    case KAFKA_UNKNOWN_TOPIC_OR_PARTITION:
+    case KAFKA_UNKNOWN_TOPIC_ID:
+    case KAFKA_NEW_LEADER_ELECTED:
+        replication->isr_state = ISR_IN_DOUBT;
+        break;
+    default: /* again */
+        break;
+    }
+}
+
+/* ---- following ---- */
+
+bool replication_accepts(const struct replication *replication, const struct follow_answer *answer,
+                         int64_t end_offset, enum follow_outcome *ret_outcome)
+{
+    *ret_outcome = FOLLOW_ON;
+    if (replication->role != REPLICA_FOLLOWS || answer->leader_epoch != replication->leader_epoch ||
+        answer->offset != end_offset)
+        return false; /* something has changed since it was asked */
+    switch (answer->error) {
+    case KAFKA_NONE:
+        if (answer->diverging_epoch < 0 || answer->diverging_end_offset >= 0)
+            return true;
+        *ret_outcome = FOLLOW_LATER; /* no leader says that */
+        return false;
+    case KAFKA_OFFSET_OUT_OF_RANGE:
+        *ret_outcome = FOLLOW_ANEW;
+        return false;
+    case KAFKA_FENCED_LEADER_EPOCH: /* others know more than we do */
+        *ret_outcome = FOLLOW_WHEN_TOLD;
+        return false;
+    default: /* normal for a moment after an election, or in a new topic */
+        *ret_outcome = FOLLOW_LATER;
+        return false;
+    }
+}
+
+int64_t replication_cut_at(const struct epoch_end *leaders, const struct epoch_end *ours, int64_t end_offset)
+{
+    int64_t cut = leaders->end_offset < end_offset ? leaders->end_offset : end_offset;
+
+    return ours->epoch >= 0 && ours->end_offset < cut ? ours->end_offset : cut;
+}
+
+bool replication_follow_mark(struct replication *replication, int64_t high_watermark, int64_t end_offset)
+{
+    int64_t mark = high_watermark < end_offset ? high_watermark : end_offset;
+
+    if (mark <= replication->high_watermark)
+        return false;
+    replication->high_watermark = mark;
+    return true;
+}
+
+void replication_note_cut(struct replication *replication, int64_t end_offset)
+{
+    if (replication->high_watermark > end_offset)
+        replication->high_watermark = end_offset;
+}

@@ -1,0 +1,95 @@
+#include "broker/partition/leader_eligibility.h"
+
+/* Controllers store these ids: they must never change. */
+static const struct uuid mark_ids[] = {
+    [MARK_UNAVAILABLE] = {{'p', 'e', 'n', 's', 't', 'o', 'c', 'k', 0, 0, 0, 0, 0, 0, 0, 1}},
+    [MARK_INCOMPLETE] = {{[15] = 2}},
+    [MARK_GAPS] = {{'p', 'e', 'n', 's', 't', 'o', 'c', 'k', 0, 0, 0, 0, 0, 0, 0, 3}},
+};
+
+struct uuid replica_mark_id(enum replica_mark mark)
+{
+    return mark_ids[mark];
+}
+
+enum replica_mark replica_mark_of(const struct metadata_partition *partition, int32_t broker_id)
+{
+    struct uuid directory = metadata_replica_directory(partition, broker_id);
+
+    for (enum replica_mark mark = MARK_UNAVAILABLE; mark <= MARK_GAPS; mark++) {
+        if (uuid_equal(&directory, &mark_ids[mark]))
+            return mark;
+    }
+    return MARK_NONE;
+}
+
+static bool has_successor(const struct metadata_partition *partition, int32_t broker_id)
+{
+    for (int32_t i = 0; i < partition->isr_count; i++) {
+        if (partition->isr[i] != broker_id && replica_mark_of(partition, partition->isr[i]) == MARK_NONE)
+            return true;
+    }
+    return false;
+}
+
+static bool all_others_lost_records(const struct metadata_partition *partition, int32_t broker_id)
+{
+    for (int32_t i = 0; i < partition->replica_count; i++) {
+        enum replica_mark mark = replica_mark_of(partition, partition->replicas[i]);
+
+        if (partition->replicas[i] != broker_id && mark != MARK_INCOMPLETE && mark != MARK_GAPS)
+            return false;
+    }
+    return true;
+}
+
+/* The controllers' order of choice: the ISR, the eligible leader replicas, the last known leader. */
+static bool is_next_leader(const struct metadata_partition *partition, int32_t broker_id)
+{
+    if (partition->isr_count > 0)
+        return metadata_ids_have(partition->isr, partition->isr_count, broker_id);
+    if (partition->eligible_count > 0)
+        return metadata_ids_have(partition->eligible, partition->eligible_count, broker_id);
+    return metadata_ids_have(partition->last_eligible, partition->last_eligible_count, broker_id);
+}
+
+/* The mark has removed the replica from the ISR: if it is there again, it has caught up since. */
+static bool has_rejoined_isr(const struct metadata_partition *partition, int32_t broker_id,
+                             const struct replica_condition *condition)
+{
+    return condition->loss == MARK_INCOMPLETE && !condition->is_damaged && !condition->is_unopened &&
+           replica_mark_of(partition, broker_id) == MARK_INCOMPLETE && partition->leader != broker_id &&
+           metadata_ids_have(partition->isr, partition->isr_count, broker_id);
+}
+
+bool replica_loss_is_over(const struct metadata_partition *partition, int32_t broker_id,
+                          const struct replica_condition *condition)
+{
+    if (partition->replica_count == 1)
+        return true;
+    if (partition->leader != METADATA_NO_LEADER)
+        return has_rejoined_isr(partition, broker_id, condition);
+    /* Controllers without eligible leader replicas keep the last member in the ISR, marked or not. */
+    return condition->accepts_loss ||
+           (condition->has_left_isr && has_rejoined_isr(partition, broker_id, condition)) ||
+           (all_others_lost_records(partition, broker_id) && is_next_leader(partition, broker_id));
+}
+
+enum replica_mark replica_mark_wanted(const struct metadata_partition *partition, int32_t broker_id,
+                                      const struct replica_condition *condition)
+{
+    if (partition->replica_count == 1)
+        return MARK_NONE;
+    if (condition->loss != MARK_NONE)
+        return condition->loss;
+    if (condition->is_unopened)
+        return MARK_UNAVAILABLE;
+    /* A full or damaged replica still serves most reads, which is better than no leader. */
+    if ((!condition->is_full && !condition->is_damaged) || partition->leader == METADATA_NO_LEADER)
+        return MARK_NONE;
+    if (partition->leader == broker_id)
+        return has_successor(partition, broker_id) ? MARK_UNAVAILABLE : MARK_NONE;
+    /* A full follower is not marked before it is elected: that would shrink the ISR for nothing. */
+    return condition->is_damaged || replica_mark_of(partition, broker_id) != MARK_NONE ? MARK_UNAVAILABLE
+                                                                                       : MARK_NONE;
+}

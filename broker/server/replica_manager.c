@@ -1,0 +1,650 @@
+#include "broker/server/replica_manager.h"
+
+#include "broker/log/manager/log_manager.h"
+#include "broker/metadata/metadata.h"
+#include "broker/partition/dir_moves.h"
+#include "broker/partition/leader_eligibility.h"
+#include "broker/partition/registry.h"
+#include "broker/partition/topic_config.h"
+#include "broker/replication/fetchers.h"
+#include "broker/server/health.h"
+#include "broker/server/tiered_storage.h"
+#include "common/bug.h"
+#include "common/os/logger.h"
+#include "common/os/notify.h"
+#include "common/os/workers.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define REOPEN_US 10000000 /* between attempts to open a log that has failed to open */
+
+static struct str get_topic_config(const void *configs, struct str name)
+{
+    return metadata_config_get(configs, name);
+}
+
+static void resolve_topic(struct replicas *replicas, const struct metadata_image *image, struct str topic,
+                          struct log_config *ret, int32_t *ret_min_in_sync)
+{
+    topic_config_resolve(get_topic_config, metadata_configs_find(image, METADATA_RESOURCE_TOPIC, topic),
+                         replicas->env->options, ret, ret_min_in_sync);
+}
+
+/* "*", or "PARTITION:BROKER" in a list. */
+static bool names_replica(struct str list, int32_t partition, int32_t broker)
+{
+    struct str item;
+
+    if (str_equal_text(option_trim(list), "*"))
+        return true;
+    for (struct str rest = str_items(list); str_next_item(&rest, &item);) {
+        const char *colon = memchr(item.at, ':', item.length);
+        int64_t numbers[2];
+
+        if (colon != NULL && str_parse_i64(str_of_bytes(item.at, (size_t)(colon - item.at)), &numbers[0]) &&
+            str_parse_i64(str_of_bytes(colon + 1, item.length - (size_t)(colon + 1 - item.at)),
+                          &numbers[1]) &&
+            numbers[0] == partition && numbers[1] == broker)
+            return true;
+    }
+    return false;
+}
+
+/* Whether operators have limited how fast it is copied (broker/replication/limits.h). */
+static void note_throttled(const struct replicas *replicas, const struct metadata_image *image,
+                           struct partition *partition)
+{
+    static const char *const keys[] = {
+        [THROTTLED_AS_LEADER] = "leader.replication.throttled.replicas",
+        [THROTTLED_AS_FOLLOWER] = "follower.replication.throttled.replicas",
+    };
+    const struct metadata_configs *configs;
+    unsigned sides = 0;
+
+    if (replicas->partitions == NULL)
+        return;
+    configs = metadata_configs_find(image, METADATA_RESOURCE_TOPIC, partition_topic(partition));
+    for (unsigned side = 0; side < 2 && configs != NULL; side++) {
+        struct str list = metadata_config_get(configs, str_of(keys[side]));
+
+        if (!str_is_null(list) && names_replica(list, partition->index, replicas->env->node_id))
+            sides |= 1u << side;
+    }
+    atomic_store_explicit(&partition->throttled, (uint8_t)sides, memory_order_relaxed);
+}
+
+/* Whether this node has a replica.  One that is alone has all of them, whatever an adopted directory says. */
+static bool has_replica(const struct replicas *replicas, const struct metadata_partition *partition)
+{
+    return replicas->partitions == NULL || metadata_ids_have(partition->replicas, partition->replica_count,
+                                                             replicas->partitions->replicas.node_id);
+}
+
+/* Whether it was here before this change of the topic (NULL: there was none). */
+static bool had_replica(const struct replicas *replicas, const struct metadata_topic *before, int32_t index)
+{
+    return before != NULL && index < before->partition_count &&
+           has_replica(replicas, before->partitions[index]);
+}
+
+/* What an earlier process has reported about the replica, as enum partition_fault. */
+static uint8_t reported_faults(const struct replicas *replicas, const struct metadata_partition *partition)
+{
+    enum replica_mark mark = replica_mark_of(partition, replicas->env->node_id);
+
+    return mark == MARK_GAPS ? PARTITION_HAS_GAPS : mark == MARK_INCOMPLETE ? PARTITION_INCOMPLETE : 0;
+}
+
+/* What opening the log of a replica that existed before has found, as enum partition_fault. */
+static uint8_t found_faults(struct replicas *replicas, struct str topic,
+                            const struct metadata_partition *partition)
+{
+    static const char *const reasons[] = {
+        [LOG_LOSS_TAIL] = "its log ends earlier than at the last stop",
+        [LOG_LOSS_GAPS] = "a segment is missing, or shorter than at the last stop",
+        [LOG_LOSS_FOLDER] = "no log directory has its folder",
+    };
+    enum log_loss loss = log_manager_loss(replicas->env->logs, topic, partition->index);
+    int32_t node_id = replicas->env->node_id;
+
+    if (loss == LOG_LOSS_NONE || partition->replica_count == 1)
+        return 0;
+    /* A topic that was created while this broker was down has no folder either, and does not count on it. */
+    replicas->has_lost_records |= loss == LOG_LOSS_TAIL || loss == LOG_LOSS_GAPS ||
+                                  metadata_ids_have(partition->isr, partition->isr_count, node_id) ||
+                                  metadata_ids_have(partition->eligible, partition->eligible_count, node_id);
+    if (loss == LOG_LOSS_UNKNOWN)
+        return 0;
+    LOG_WARN("partition.incomplete", "topic=%.*s partition=%d reason=\"%s\"", STR_FORMAT(topic),
+             partition->index, reasons[loss]);
+    return loss == LOG_LOSS_GAPS ? PARTITION_HAS_GAPS : PARTITION_INCOMPLETE;
+}
+
+/* is_new: the replica was assigned to this broker just now. */
+static void add_replica(struct replicas *replicas, const struct metadata_image *image,
+                        const struct metadata_topic *topic, int32_t index, int32_t min_in_sync,
+                        struct log *log, bool is_new)
+{
+    struct str name = metadata_topic_name(topic);
+    struct partition *partition = partition_new(replicas->partitions, name, &topic->id, index, log);
+
+    if (partition == NULL)
+        goto fail;
+    if (replicas->partitions != NULL)
+        atomic_store(&partition->faults,
+                     reported_faults(replicas, topic->partitions[index]) |
+                         (is_new ? 0 : found_faults(replicas, name, topic->partitions[index])));
+    partition_assign(partition, topic->partitions[index], min_in_sync);
+    note_throttled(replicas, image, partition);
+    if (registry_add(replicas->env->registry, partition) == PST_OK)
+        return;
+    partition_unref(partition);
+
+fail:
+    LOG_ERROR("partition.failed", "topic=%.*s partition=%d reason=\"out of memory\"", STR_FORMAT(name),
+              index);
+}
+
+/* The directory of this node's replica by the metadata; zero: unknown. */
+static struct uuid assigned_directory(const struct replicas *replicas,
+                                      const struct metadata_partition *partition)
+{
+    static const uint8_t reserved[15] = {0}; /* unassigned, lost, migrating: the last byte differs */
+    struct uuid id = metadata_replica_directory(partition, replicas->env->node_id);
+
+    return memcmp(id.bytes, reserved, sizeof reserved) != 0 ? id : (struct uuid){{0}};
+}
+
+/* A partition that existed before, but whose directory the metadata does not know, may be in one that is
+ * offline. */
+static bool may_be_offline(const struct replicas *replicas, const struct log_wanted *wanted)
+{
+    return uuid_is_zero(&wanted->directory) && !log_manager_is_complete(replicas->env->logs);
+}
+
+/* Some partitions of a topic: [from, to). */
+struct part_range {
+    int32_t from;
+    int32_t to;
+};
+
+/* Opens or creates the missing logs of the partitions that were not here before; failures are logged. */
+static void open_missing_logs(struct replicas *replicas, const struct metadata_topic *topic,
+                              struct part_range range, const struct metadata_topic *before,
+                              const struct log_config *config, bool new)
+{
+    struct str name = metadata_topic_name(topic);
+    struct log_wanted *wanted = calloc((size_t)(range.to - range.from), sizeof *wanted);
+    unsigned count = 0;
+
+    if (wanted == NULL) {
+        LOG_ERROR("partition.offline", "topic=%.*s reason=\"out of memory\"", STR_FORMAT(name));
+        return;
+    }
+    for (int32_t i = range.from; i < range.to; i++) {
+        struct log_wanted *next = &wanted[count];
+
+        if (!has_replica(replicas, topic->partitions[i]) || had_replica(replicas, before, i) ||
+            log_manager_find(replicas->env->logs, name, i) != NULL)
+            continue;
+        *next = (struct log_wanted){.partition = i,
+                                    .leader_epoch = topic->partitions[i]->leader_epoch,
+                                    .directory = assigned_directory(replicas, topic->partitions[i])};
+        if (!new &&may_be_offline(replicas, next))
+            LOG_ERROR("partition.offline", "topic=%.*s partition=%d reason=\"a log directory is offline\"",
+                      STR_FORMAT(name), i);
+        else
+            count++;
+    }
+    log_manager_open(replicas->env->logs, name, &topic->id, config, wanted, count);
+    for (unsigned i = 0; i < count; i++) {
+        if (wanted[i].status == PST_NOSPACE || wanted[i].status == PST_NOMEM)
+            atomic_store(&replicas->logs_missing, true);
+        else if (wanted[i].status != PST_OK && wanted[i].status != PST_OFFLINE &&
+                 replicas->partitions != NULL)
+            atomic_store(&replicas->reopen_at_us, clock_monotonic_us(replicas->env->clock) + REOPEN_US);
+        if (wanted[i].status != PST_OK)
+            LOG_ERROR("partition.offline", "topic=%.*s partition=%d reason=\"%s\"", STR_FORMAT(name),
+                      wanted[i].partition,
+                      wanted[i].text != NULL ? wanted[i].text : pst_status_text(wanted[i].status));
+        free(wanted[i].text);
+    }
+    free(wanted);
+}
+
+static bool is_registered(const struct replicas *replicas, const struct metadata_topic *topic, int32_t index)
+{
+    struct partition *partition;
+
+    if (registry_find_by_id(replicas->env->registry, &topic->id, index, &partition) != PST_OK)
+        return false;
+    partition_unref(partition);
+    return true;
+}
+
+static unsigned add_range(struct replicas *replicas, const struct metadata_image *image,
+                          const struct metadata_topic *topic, struct part_range range,
+                          const struct metadata_topic *before)
+{
+    struct str name = metadata_topic_name(topic);
+    struct log_config config;
+    int32_t min_in_sync;
+    unsigned added = 0;
+
+    for (int32_t i = range.from; i < range.to; i++) {
+        if (!has_replica(replicas, topic->partitions[i]) || had_replica(replicas, before, i) ||
+            is_registered(replicas, topic, i))
+            continue;
+        if (added++ == 0) {
+            resolve_topic(replicas, image, name, &config, &min_in_sync);
+            if (!tiered_storage_refuses(image, name))
+                open_missing_logs(replicas, topic, range, before, &config, replicas->serving);
+        }
+        add_replica(replicas, image, topic, i, min_in_sync, log_manager_find(replicas->env->logs, name, i),
+                    replicas->serving);
+    }
+    return added;
+}
+
+/* ---- topics with many new partitions ---- */
+
+/* So many are made at once: the control thread serves others before the next. */
+#define MADE_AT_ONCE 256
+
+struct unmade {
+    struct list link;
+    struct uuid topic_id;
+    struct part_range range;
+};
+
+static struct part_range cut_range(struct part_range *range)
+{
+    struct part_range first = *range;
+
+    if (first.to - first.from > MADE_AT_ONCE)
+        first.to = first.from + MADE_AT_ONCE;
+    range->from = first.to;
+    return first;
+}
+
+static void make_range(struct replicas *replicas, const struct metadata_image *image,
+                       const struct metadata_topic *topic, struct part_range range)
+{
+    add_range(replicas, image, topic, range, NULL);
+    if (replicas->fetchers != NULL)
+        fetchers_follow_made(replicas->fetchers, topic, range.from, range.to);
+}
+
+/* Thread: control. */
+static void make_some(struct worker_job *job)
+{
+    struct replicas *replicas = CONTAINER_OF(job, struct replicas, making);
+    struct unmade *first = CONTAINER_OF(replicas->unmade.next, struct unmade, link);
+    const struct metadata_image *image = metadata_acquire(replicas->env->metadata);
+    const struct metadata_topic *topic = metadata_topic_find_by_id(image, &first->topic_id);
+
+    if (topic == NULL || replicas->env->health->state == HEALTH_STOPPING) /* the next start makes them */
+        first->range.from = first->range.to;
+    else
+        make_range(replicas, image, topic, cut_range(&first->range));
+    metadata_release(image);
+    if (first->range.from == first->range.to) {
+        list_remove(&first->link);
+        free(first);
+        replicas->progress.ended++;
+        if (log_manager_dir_count(replicas->env->logs) > 1)
+            replica_dirs_changed(&replicas->dirs);
+    }
+    if (!list_is_empty(&replicas->unmade))
+        workers_submit(replicas->env->control, job);
+}
+
+/* False: out of memory. */
+static bool make_later(struct replicas *replicas, const struct metadata_topic *topic, struct part_range range)
+{
+    struct unmade *unmade = calloc(1, sizeof *unmade);
+
+    if (unmade == NULL)
+        return false;
+    *unmade = (struct unmade){.topic_id = topic->id, .range = range};
+    if (list_is_empty(&replicas->unmade))
+        workers_submit(replicas->env->control, &replicas->making);
+    list_push_back(&replicas->unmade, &unmade->link);
+    replicas->progress.begun++;
+    return true;
+}
+
+/* Those that are here now, and were not before. */
+static unsigned add_replicas(struct replicas *replicas, const struct metadata_image *image,
+                             const struct metadata_topic *topic, const struct metadata_topic *before)
+{
+    struct part_range all = {0, topic->partition_count};
+    struct part_range new = {before == NULL ? 0 : before->partition_count, topic->partition_count};
+
+    /* coordinators expect the partitions of their topics to be there */
+    if (replicas->serving && !topic->internal && new.to - new.from > MADE_AT_ONCE) {
+        int32_t first_end = cut_range(&new).to;
+
+        if (make_later(replicas, topic, new))
+            all.to = first_end;
+    }
+    return add_range(replicas, image, topic, all, before);
+}
+
+/* Opening the logs of all topics. */
+struct loading {
+    struct replicas *replicas;
+    const struct metadata_image *image;
+    const struct metadata_topic *topic; /* of the last partition, with its settings */
+    struct log_config config;
+    unsigned stray_count;
+};
+
+static bool open_missing_of(void *arg, const struct metadata_topic *topic)
+{
+    const struct loading *loading = arg;
+    struct replicas *replicas = loading->replicas;
+    struct str name = metadata_topic_name(topic);
+    struct log_config config;
+    int32_t min_in_sync;
+
+    if (tiered_storage_is_enabled(loading->image, name))
+        return true;
+    resolve_topic(replicas, loading->image, name, &config, &min_in_sync);
+    open_missing_logs(replicas, topic, (struct part_range){0, topic->partition_count}, NULL, &config, false);
+    for (int32_t i = 0; i < topic->partition_count; i++) {
+        struct log *log = log_manager_find(replicas->env->logs, name, i);
+        struct partition *partition;
+        bool missing;
+
+        if (log == NULL || registry_find(replicas->env->registry, name, i, &partition) != PST_OK)
+            continue;
+        missing = partition_log(partition) == NULL;
+        partition_unref(partition);
+        if (!missing)
+            continue;
+        add_replica(replicas, loading->image, topic, i, min_in_sync, log, false);
+        if (replicas->fetchers != NULL)
+            fetchers_follow_made(replicas->fetchers, topic, i, i + 1);
+    }
+    return true;
+}
+
+struct control_job {
+    struct worker_job job;
+    struct replicas *replicas;
+};
+
+/* Thread: control. */
+static void open_missing(struct worker_job *job)
+{
+    struct control_job *control = CONTAINER_OF(job, struct control_job, job);
+    struct loading loading = {.replicas = control->replicas,
+                              .image = metadata_acquire(control->replicas->env->metadata)};
+
+    metadata_topic_each(loading.image, open_missing_of, &loading);
+    metadata_release(loading.image);
+    replica_dirs_changed(&control->replicas->dirs);
+    free(control);
+}
+
+void replicas_tick(struct replicas *replicas)
+{
+    struct control_job *control;
+
+    replica_dirs_tick(&replicas->dirs);
+    if (clock_monotonic_us(replicas->env->clock) < atomic_load(&replicas->reopen_at_us) &&
+        (!atomic_load(&replicas->logs_missing) || !log_manager_has_room(replicas->env->logs, 1)))
+        return;
+    control = calloc(1, sizeof *control);
+    if (control == NULL)
+        return;
+    atomic_store(&replicas->logs_missing, false);
+    atomic_store(&replicas->reopen_at_us, INT64_MAX);
+    control->job.run = open_missing;
+    control->replicas = replicas;
+    workers_submit(replicas->env->control, &control->job);
+}
+
+/* The partition can no longer be found; whoever still holds it sees `deleted`.  Its log is deleted once they
+ * have let go. */
+static void drop_partition(struct partition *partition, void *arg)
+{
+    struct replicas *replicas = arg;
+    struct log *log = partition_log(partition);
+
+    atomic_store_explicit(&partition->deleted, true, memory_order_release);
+    partition_wait_unused(partition);
+    replica_moves_forget(replicas->env->moves, partition);
+    if (log != NULL && log_manager_delete(replicas->env->logs, log) != PST_OK)
+        LOG_ERROR("partition.delete.failed", "topic=%s partition=%d", partition->topic, partition->index);
+    else if (log != NULL)
+        LOG_INFO("partition.deleted", "topic=%s partition=%d", partition->topic, partition->index);
+    partition_unref(partition);
+}
+
+/* The empty log is incomplete until it has caught up.  A crash in between leaves the mark that led here. */
+static void copy_replica_again(struct replica_dirs *dirs, const struct uuid *topic_id, int32_t index)
+{
+    struct replicas *replicas = CONTAINER_OF(dirs, struct replicas, dirs);
+    const struct metadata_image *image = metadata_acquire(replicas->env->metadata);
+    const struct metadata_topic *topic = metadata_topic_find_by_id(image, topic_id);
+    struct partition *partition =
+        topic == NULL ? NULL : registry_take(replicas->env->registry, topic_id, index);
+
+    if (partition != NULL) {
+        LOG_WARN("partition.recopy",
+                 "topic=%s partition=%d reason=\"its log has gaps\" effect=\"the log is deleted "
+                 "and copied from the leader\"",
+                 partition->topic, index);
+        drop_partition(partition, replicas);
+        log_manager_forget_deleted(replicas->env->logs);
+        make_range(replicas, image, topic, (struct part_range){index, index + 1});
+        if (registry_find_by_id(replicas->env->registry, topic_id, index, &partition) == PST_OK) {
+            atomic_store(&partition->faults, PARTITION_INCOMPLETE);
+            partition_unref(partition);
+        }
+        replica_dirs_changed(dirs);
+    }
+    metadata_release(image);
+}
+
+struct reconfiguring {
+    struct replicas *replicas;
+    const struct metadata_image *image;
+};
+
+static void reconfigure_partition(struct partition *partition, void *arg)
+{
+    const struct reconfiguring *r = arg;
+    const struct metadata_topic *topic;
+    struct log_config config;
+    int32_t min_in_sync;
+
+    resolve_topic(r->replicas, r->image, partition_topic(partition), &config, &min_in_sync);
+    topic = metadata_topic_find_by_id(r->image, &partition->topic_id);
+    if (topic != NULL && partition->index < topic->partition_count)
+        partition_assign(partition, topic->partitions[partition->index], min_in_sync);
+    note_throttled(r->replicas, r->image, partition);
+    if (partition_log(partition) != NULL)
+        log_set_config(partition_log(partition), &config);
+}
+
+static void reconfigure_topic(struct replicas *replicas, const struct metadata_image *image, struct str name)
+{
+    const struct metadata_topic *topic = metadata_topic_find(image, name);
+    struct reconfiguring r = {replicas, image};
+    struct partition *partition;
+    bool is_tiered = false;
+
+    for (int32_t i = 0; topic != NULL && i < topic->partition_count; i++) {
+        if (registry_find_by_id(replicas->env->registry, &topic->id, i, &partition) != PST_OK)
+            continue;
+        if (!is_tiered && partition_log(partition) != NULL) /* an open log has all its records, and goes on */
+            is_tiered = tiered_storage_refuses(image, name);
+        reconfigure_partition(partition, &r);
+        partition_unref(partition);
+    }
+}
+
+/* The partitions that were here before, as they are now.  Returns how many have left. */
+static unsigned update_replicas(struct replicas *replicas, const struct metadata_image *image,
+                                const struct metadata_topic *before, const struct metadata_topic *topic)
+{
+    struct log_config config;
+    int32_t min_in_sync;
+    bool resolved = false;
+    unsigned left = 0;
+
+    for (int32_t i = 0; before != NULL && i < before->partition_count; i++) {
+        const struct metadata_partition *now = topic->partitions[i];
+        struct partition *partition;
+
+        if (now == before->partitions[i] || !has_replica(replicas, before->partitions[i]) ||
+            registry_find_by_id(replicas->env->registry, &topic->id, i, &partition) != PST_OK)
+            continue;
+        if (!resolved)
+            resolve_topic(replicas, image, metadata_topic_name(topic), &config, &min_in_sync);
+        resolved = true;
+        partition_assign(partition, now, min_in_sync);
+        partition_unref(partition);
+        if (has_replica(replicas, now))
+            continue;
+        drop_partition(registry_take(replicas->env->registry, &topic->id, i), replicas);
+        left++;
+    }
+    return left;
+}
+
+static void topic_metadata_changed(void *arg, const struct metadata_image *image,
+                                   const struct metadata_delta *delta)
+{
+    struct replicas *replicas = arg;
+    unsigned dropped = 0;
+    unsigned added = 0;
+
+    for (unsigned i = 0; i < delta->topic_count; i++) {
+        const struct metadata_topic_change *change = &delta->topics[i];
+
+        if (change->after == NULL) {
+            registry_remove(replicas->env->registry, &change->before->id, drop_partition, replicas);
+            dropped++;
+        } else {
+            dropped += update_replicas(replicas, image, change->before, change->after);
+            added += add_replicas(replicas, image, change->after, change->before);
+        }
+    }
+    if (dropped > 0)
+        log_manager_forget_deleted(replicas->env->logs);
+    if (added > 0 &&
+        log_manager_dir_count(replicas->env->logs) > 1) /* with one directory, the metadata knows it */
+        replica_dirs_changed(&replicas->dirs);
+    for (unsigned i = 0; i < delta->config_count; i++) {
+        if (delta->configs[i].type == METADATA_RESOURCE_TOPIC)
+            reconfigure_topic(replicas, image, delta->configs[i].name);
+    }
+}
+
+static enum log_resolution resolve_log(void *arg, const struct log_identity *identity, struct log_known *ret)
+{
+    struct loading *loading = arg;
+    const struct metadata_topic *topic = metadata_topic_find(loading->image, identity->topic);
+    int32_t min_in_sync;
+
+    if (str_equal_text(identity->topic, "__cluster_metadata"))
+        return LOG_UNKNOWN;
+    if (topic == NULL || identity->partition >= topic->partition_count ||
+        !has_replica(loading->replicas, topic->partitions[identity->partition]) ||
+        (!uuid_is_zero(&identity->topic_id) && !uuid_equal(&identity->topic_id, &topic->id))) {
+        loading->stray_count++;
+        return LOG_STRAY;
+    }
+    if (tiered_storage_is_enabled(loading->image, identity->topic))
+        return LOG_UNKNOWN;
+    if (topic != loading->topic)
+        resolve_topic(loading->replicas, loading->image, identity->topic, &loading->config, &min_in_sync);
+    loading->topic = topic;
+    ret->topic_id = topic->id;
+    ret->directory = assigned_directory(loading->replicas, topic->partitions[identity->partition]);
+    ret->leader_epoch = topic->partitions[identity->partition]->leader_epoch;
+    ret->config = loading->config;
+    return LOG_RESOLVED;
+}
+
+static void log_failed(void *arg, const struct log_identity *identity, enum pst_status status,
+                       const char *text)
+{
+    (void)arg;
+    LOG_ERROR("partition.offline", "topic=%.*s partition=%d reason=\"%s\"", STR_FORMAT(identity->topic),
+              identity->partition, text != NULL ? text : pst_status_text(status));
+}
+
+static void log_progress(void *arg, const struct log_progress *progress)
+{
+    int64_t left = progress->bytes - progress->verified_bytes;
+    const struct loading *loading = arg;
+    struct health *health = loading->replicas->env->health;
+    char text[200];
+
+    health->total_bytes = progress->bytes;
+    health->verified_bytes = progress->verified_bytes;
+    health->state = HEALTH_RECOVERING;
+    if (left < 0)
+        left = 0;
+    LOG_INFO("log.loading",
+             "partitions_done=%u partitions_left=%u bytes_verified=%" PRId64 " bytes_left=%" PRId64,
+             progress->done, progress->total - progress->done, progress->verified_bytes, left);
+    snprintf(text, sizeof text,
+             "STATUS=Opening the logs: %u of %u partitions; %" PRId64 " of %" PRId64 " MB verified",
+             progress->done, progress->total, progress->verified_bytes >> 20, progress->bytes >> 20);
+    notify_service(text);
+}
+
+static bool adopt_topic(void *arg, const struct metadata_topic *topic)
+{
+    const struct loading *loading = arg;
+
+    add_replicas(loading->replicas, loading->image, topic, NULL);
+    return true;
+}
+
+void replicas_init(struct replicas *replicas, const struct api_env *env)
+{
+    *replicas = (struct replicas){.env = env, .making.run = make_some, .reopen_at_us = INT64_MAX};
+    list_init(&replicas->unmade);
+    replica_dirs_init(&replicas->dirs, env);
+    replicas->dirs.copy_again = copy_replica_again;
+}
+
+void replicas_reconfigure(struct replicas *replicas, const struct metadata_image *image)
+{
+    struct reconfiguring r = {replicas, image};
+
+    registry_each(replicas->env->registry, reconfigure_partition, &r);
+}
+
+enum pst_status replicas_load(struct replicas *replicas)
+{
+    struct loading loading = {.replicas = replicas, .image = metadata_acquire(replicas->env->metadata)};
+    struct log_resolver resolver = {
+        .resolve = resolve_log, .failed = log_failed, .progress = log_progress, .arg = &loading};
+    enum pst_status status = log_manager_load(replicas->env->logs, &resolver);
+
+    if (replicas->partitions != NULL && loading.stray_count > 0 &&
+        log_manager_count(replicas->env->logs) == 0)
+        LOG_ERROR("partition.strays",
+                  "count=%u reason=\"the controllers know none of this broker's partitions\" "
+                  "effect=\"their folders were renamed to *-stray, and no record was deleted\" help=\"if the "
+                  "controllers have lost their metadata, see Disk problems in the guide clusters.md\"",
+                  loading.stray_count);
+    if (status == PST_OK)
+        metadata_topic_each(loading.image, adopt_topic, &loading);
+    metadata_release(loading.image);
+    if (status != PST_OK)
+        return status;
+    replica_dirs_changed(&replicas->dirs);
+    replicas->serving = true;
+    return metadata_subscribe(replicas->env->metadata, topic_metadata_changed, replicas);
+}

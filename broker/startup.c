@@ -1,0 +1,507 @@
+#include "broker/broker_internal.h"
+
+#include "broker/group/core/offset_requests.h"
+#include "broker/group/kind.h"
+#include "broker/log/files/log_dir.h"
+#include "broker/log/manager/log_manager.h"
+#include "broker/metadata/metadata.h"
+#include "broker/partition/dir_moves.h"
+#include "broker/quota/quotas.h"
+#include "broker/reconfig/initial_users.h"
+#include "broker/reconfig/option_rules.h"
+#include "broker/reconfig/stored_settings.h"
+#include "broker/security/sasl/logins.h"
+#include "broker/server/leader_epochs.h"
+#include "broker/txn/add_partitions.h"
+#include "broker/txn/kind.h"
+#include "common/os/logger.h"
+#include "protocol/error_codes.h"
+
+#include <semaphore.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* ---- metadata ---- */
+
+static bool logs_have_room(void *arg, unsigned partition_count)
+{
+    const struct broker *broker = arg;
+
+    return log_manager_has_room(broker->api.logs, partition_count);
+}
+
+/* Earlier releases were alone whatever the options said, and a directory keeps the promises made in it. */
+static void stay_alone(struct broker *broker, const char *dir)
+{
+    LOG_WARN("cluster.alone",
+             "reason=\"%s has the metadata of a broker that is a cluster of its own, and goes on as that\" "
+             "help=\"penstock cluster promote --help says how it joins the controllers; without "
+             "process.roles this "
+             "line goes away\"",
+             dir);
+    cluster_stop(&broker->cluster);
+    cluster_close(&broker->cluster);
+    broker->cluster = (struct cluster){0};
+    log_manager_stay_alone(broker->api.logs);
+    broker->options->default_replication_factor = 1;
+}
+
+static enum pst_status open_broker_metadata(struct broker *broker, struct buf *messages)
+{
+    struct metadata_settings settings = {
+        .clock = broker->log_env.clock,
+        .files = broker->log_env.files,
+        .cluster_id = log_manager_cluster_id(broker->api.logs),
+        .node_id = broker->api.node_id,
+        .default_partitions = (int32_t)broker->options->num_partitions,
+        .default_replication_factor = (int16_t)broker->options->default_replication_factor,
+        .snapshot_bytes = broker->options->metadata_log_max_record_bytes_between_snapshots,
+        .has_room = logs_have_room,
+        .has_room_arg = broker,
+        .control = broker->api.control,
+        .options = broker->options,
+    };
+    char *text = NULL;
+    enum pst_status status = metadata_home_open(&broker->metadata_home, broker->options, broker->api.logs,
+                                                broker->cluster.peers == NULL, messages);
+
+    if (status != PST_OK)
+        return status;
+    settings.dir = log_dir_path(broker->metadata_home.dir);
+    settings.directory = log_dir_id(broker->metadata_home.dir);
+    if (broker->cluster.peers != NULL && metadata_was_alone(settings.dir, broker->api.node_id))
+        stay_alone(broker, settings.dir);
+    settings.peers = broker->api.peers = broker->cluster.peers;
+    broker->api.copy_limits = broker->cluster.peers == NULL ? NULL : &broker->cluster.limits;
+    broker->config_context =
+        (struct broker_config_context){broker->options, &broker->file_options, broker->api.certificates};
+    config_rules_fill(&settings.rules, &broker->config_context);
+    status = metadata_open(&settings, &broker->api.metadata, &text);
+    if (status != PST_OK)
+        buf_printf(messages, "error: %s/%s: %s\n", settings.dir, METADATA_DIR_NAME,
+                   text != NULL ? text : pst_status_text(status));
+    free(text);
+    return status;
+}
+
+static void report_dirs_again(void *dirs)
+{
+    replica_dirs_changed(dirs);
+}
+
+static enum pst_status start_moves(struct broker *broker)
+{
+    struct replica_moves_settings settings = {.registry = broker->api.registry,
+                                              .logs = broker->api.logs,
+                                              .move_failed = report_dirs_again,
+                                              .arg = &broker->replicas.dirs,
+                                              .metadata = broker->api.metadata,
+                                              .control = broker->api.control,
+                                              .options = broker->options,
+                                              .clock = broker->log_env.clock};
+
+    return replica_moves_start(&settings, &broker->api.moves);
+}
+
+/* ---- groups ---- */
+
+static void coordinator_follows(void *arg, const struct metadata_image *image,
+                                const struct metadata_delta *delta)
+{
+    coordinator_image_changed(arg, image, delta);
+}
+
+static enum pst_status start_coordinator(struct broker *broker, const struct shard_kind *kind,
+                                         const void *context, int64_t thread_count, struct coordinator **ret)
+{
+    struct coordinator_settings settings = {.kind = kind,
+                                            .context = context,
+                                            .clock = broker->log_env.clock,
+                                            .options = broker->options,
+                                            .registry = broker->api.registry,
+                                            .workers = broker->api.workers,
+                                            .thread_count = (unsigned)thread_count,
+                                            .has_others = broker->api.peers != NULL};
+    enum pst_status status = coordinator_start(&settings, ret);
+
+    if (status == PST_OK)
+        status = metadata_subscribe_early(broker->api.metadata, coordinator_image_coming, *ret);
+    if (status == PST_OK)
+        status = metadata_subscribe(broker->api.metadata, coordinator_follows, *ret);
+    return status;
+}
+
+/* They call each other: both must exist before either begins to load. */
+static enum pst_status start_coordinators(struct broker *broker)
+{
+    struct txn_desk_settings desk = {.metadata = broker->api.metadata,
+                                     .peers = broker->api.peers,
+                                     .options = broker->options,
+                                     .node_id = broker->api.node_id};
+    const struct metadata_image *image;
+    enum pst_status status = start_coordinator(
+        broker, &group_shard_kind, NULL, broker->options->group_coordinator_threads, &broker->api.groups);
+
+    if (status == PST_OK)
+        status =
+            start_coordinator(broker, &txn_shard_kind, &broker->txn_outside.context, 1, &broker->api.txns);
+    if (status != PST_OK)
+        return status;
+    broker->txn_outside = (struct txn_outside){.clock = broker->log_env.clock,
+                                               .registry = broker->api.registry,
+                                               .peers = broker->api.peers,
+                                               .node_id = broker->api.node_id,
+                                               .producer_ids = broker->api.producer_ids,
+                                               .txns = broker->api.txns,
+                                               .groups = broker->api.groups,
+                                               .groups_topic = OFFSETS_TOPIC,
+                                               .write_offsets_marker = offset_write_marker};
+    txn_outside_init(&broker->txn_outside);
+    desk.txns = broker->api.txns;
+    broker->api.txn_desk = txn_desk_new(&desk);
+    if (broker->api.txn_desk == NULL)
+        return PST_NOMEM;
+    image = metadata_acquire(broker->api.metadata);
+    coordinator_image_changed(broker->api.groups, image, NULL);
+    coordinator_image_changed(broker->api.txns, image, NULL);
+    metadata_release(image);
+    return PST_OK;
+}
+
+/* Until sem_post; a signal does not count. */
+static void await_post(sem_t *sem)
+{
+    while (sem_wait(sem) != 0)
+        continue;
+}
+
+/* ---- the part of the start that changes the metadata ---- */
+
+/* It belongs to the control thread, which is called back when the metadata has answered. */
+struct metadata_start {
+    struct broker *broker;
+    struct buf *messages;
+    struct worker_job job;
+    struct metadata_intent intent;
+    struct metadata_registration registration;
+    struct metadata_endpoint endpoints[LISTENERS_MAX];
+    struct uuid directories[LOG_DIRS_MAX];
+    sem_t ended;
+    enum pst_status status;
+};
+
+static void end_metadata_start(struct metadata_start *start, enum pst_status status)
+{
+    start->status = status;
+    sem_post(&start->ended);
+}
+
+static void broker_unfenced(struct metadata_intent *intent)
+{
+    struct metadata_start *start = CONTAINER_OF(intent, struct metadata_start, intent);
+
+    if (intent->error != KAFKA_NONE)
+        buf_printf(start->messages, "error: joining the cluster: %s\n", intent->error_text);
+    end_metadata_start(start, intent->error == KAFKA_NONE ? PST_OK : PST_CLOSED);
+}
+
+static void epochs_settled(void *arg)
+{
+    struct metadata_start *start = arg;
+    struct broker *broker = start->broker;
+    enum pst_status status = start_moves(broker);
+
+    if (status == PST_OK)
+        status = start_coordinators(broker);
+    if (status == PST_OK)
+        status = network_listen(&broker->network, start->messages);
+    if (status != PST_OK) {
+        end_metadata_start(start, status);
+        return;
+    }
+    start->intent.done = broker_unfenced;
+    metadata_unfence(broker->api.metadata, &start->intent);
+}
+
+/* From the first image on. */
+static enum pst_status follow_metadata(struct broker *broker, metadata_subscriber subscriber, void *arg)
+{
+    const struct metadata_image *image = metadata_acquire(broker->api.metadata);
+
+    subscriber(arg, image, NULL);
+    metadata_release(image);
+    return metadata_subscribe(broker->api.metadata, subscriber, arg);
+}
+
+static enum pst_status follow_security(struct broker *broker)
+{
+    enum pst_status status = follow_metadata(broker, logins_follow, broker->api.logins);
+
+    if (status == PST_OK)
+        status = follow_metadata(broker, quotas_follow, broker->api.quotas);
+    if (status == PST_OK && broker->authorizer != NULL)
+        status = follow_metadata(broker, acl_authorizer_follow, broker->authorizer);
+    return status;
+}
+
+/* The reason why an intent could not be carried out, as far as a status can say it. */
+static enum pst_status status_of_intent(const struct broker *broker, const struct metadata_intent *intent)
+{
+    if (!metadata_is_alone(broker->api.metadata))
+        return intent->error == KAFKA_REQUEST_TIMED_OUT ? PST_TIMEOUT : PST_INVALID;
+    if (intent->error != KAFKA_KAFKA_STORAGE_ERROR)
+        return PST_NOMEM;
+    return metadata_is_offline(broker->api.metadata) ? PST_OFFLINE : PST_NOSPACE;
+}
+
+static void options_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta)
+{
+    for (unsigned i = 0; i < delta->config_count; i++)
+        if (delta->configs[i].type == METADATA_RESOURCE_BROKER)
+            broker_apply_options(arg, image);
+}
+
+/* The first image that knows the cluster: settings of brokers are in it, too. */
+static enum pst_status begin_replication(struct broker *broker)
+{
+    const struct metadata_image *image = metadata_acquire(broker->api.metadata);
+    enum pst_status status = cluster_begin(&broker->cluster, &broker->api);
+
+    broker_apply_options(broker, image);
+    metadata_release(image);
+    broker->replicas.partitions = &broker->cluster.partitions;
+    broker->replicas.fetchers = broker->cluster.fetchers;
+    return status == PST_OK ? follow_metadata(broker, cluster_follow, &broker->cluster) : status;
+}
+
+static void registered_as_unclean(struct metadata_intent *intent)
+{
+    struct metadata_start *start = CONTAINER_OF(intent, struct metadata_start, intent);
+
+    if (intent->error != KAFKA_NONE) {
+        buf_printf(start->messages, "error: registering with the metadata: %s\n", intent->error_text);
+        end_metadata_start(start, status_of_intent(start->broker, intent));
+        return;
+    }
+    start->broker->has_unreported_loss = false;
+    epochs_settled(start);
+}
+
+/* Logs can be opened only with current metadata, and so after a registration.  Its claim of a clean shutdown
+ * has no effect while the broker is fenced; a second incarnation withdraws the claim before that ends. */
+static void register_as_unclean(struct metadata_start *start)
+{
+    LOG_WARN("cluster.unclean",
+             "reason=\"the last stop was clean, but records may be missing from the logs\" "
+             "effect=\"the broker registers again as after a crash, which takes one session timeout\"");
+    start->registration.previous_broker_epoch = -1;
+    start->intent.done = registered_as_unclean;
+    metadata_register(start->broker->api.metadata, &start->registration, &start->intent);
+}
+
+/* The broker is still fenced, and the controllers know which replicas they must not elect. */
+static void replicas_reported(void *arg, const char *error)
+{
+    struct metadata_start *start = arg;
+
+    if (error != NULL) {
+        buf_printf(start->messages, "error: reporting the directories of replicas to the controllers: %s\n",
+                   error);
+        end_metadata_start(start, PST_CLOSED);
+        return;
+    }
+    log_manager_losses_reported(start->broker->api.logs);
+    if (start->broker->has_unreported_loss && start->registration.previous_broker_epoch >= 0) {
+        register_as_unclean(start);
+        return;
+    }
+    start->broker->has_unreported_loss = false;
+    epochs_settled(start);
+}
+
+static enum pst_status check_stored_settings(const struct broker *broker, struct buf *messages)
+{
+    const struct metadata_image *image = metadata_acquire(broker->api.metadata);
+    enum pst_status status = stored_settings_check(&broker->file_options, image, messages);
+
+    metadata_release(image);
+    return status;
+}
+
+static void broker_registered(struct metadata_intent *intent)
+{
+    struct metadata_start *start = CONTAINER_OF(intent, struct metadata_start, intent);
+    struct broker *broker = start->broker;
+    enum pst_status status;
+
+    if (intent->error != KAFKA_NONE) {
+        buf_printf(start->messages, "error: registering with the metadata: %s\n", intent->error_text);
+        end_metadata_start(start, status_of_intent(broker, intent));
+        return;
+    }
+    status = check_stored_settings(broker, start->messages);
+    if (status != PST_OK) {
+        end_metadata_start(start, status);
+        return;
+    }
+    if (broker->api.peers != NULL)
+        status = begin_replication(broker);
+    if (status == PST_OK) {
+        status = replicas_load(&broker->replicas);
+        broker->has_unreported_loss = status != PST_OK || broker->replicas.has_lost_records;
+    }
+    if (status == PST_OK && broker->api.peers != NULL)
+        status = follow_metadata(broker, fetchers_follow, broker->cluster.fetchers);
+    if (status == PST_OK)
+        status = metadata_subscribe(broker->api.metadata, options_follow, broker);
+    if (status == PST_OK)
+        status = follow_security(broker);
+    if (status == PST_OK && broker->api.peers != NULL) { /* controllers alone begin leader epochs */
+        replica_dirs_settle(&broker->replicas.dirs, replicas_reported, start);
+        return;
+    }
+    if (status == PST_OK) {
+        leader_epochs_settle(broker->api.registry, broker->api.metadata, epochs_settled, start);
+        return;
+    }
+    buf_printf(start->messages, "error: loading the logs: %s\n", pst_status_text(status));
+    end_metadata_start(start, status);
+}
+
+static void register_broker(struct metadata_start *start)
+{
+    struct metadata_registration *registration = &start->registration;
+    struct broker *broker = start->broker;
+
+    *registration = (struct metadata_registration){
+        .endpoints = start->endpoints,
+        .directories = start->directories,
+        .rack = broker->options->broker_rack[0] == '\0' ? str_null() : str_of(broker->options->broker_rack),
+        .unclean = !log_manager_was_closed(broker->api.logs),
+        .previous_broker_epoch = log_manager_last_broker_epoch(broker->api.logs)};
+    if (fstat(log_dir_descriptor(broker->metadata_home.dir), &registration->lock) != 0)
+        registration->lock = (struct stat){0};
+    network_fill_ports(&broker->network);
+    for (unsigned i = 0; i < broker->network.advertised.count; i++) {
+        const struct listener_address *address = &broker->network.advertised.at[i];
+
+        start->endpoints[registration->endpoint_count++] =
+            (struct metadata_endpoint){.name = str_of(address->name),
+                                       .host = str_of(address->host),
+                                       .port = address->port,
+                                       .security_protocol = (int16_t)address->protocol};
+    }
+    for (unsigned i = 0; i < log_manager_dir_count(broker->api.logs); i++) {
+        struct log_dir *dir = log_manager_dir(broker->api.logs, i);
+
+        if (!log_dir_is_offline(dir))
+            start->directories[registration->directory_count++] = log_dir_id(dir);
+    }
+    start->intent.done = broker_registered;
+    metadata_register(broker->api.metadata, registration, &start->intent);
+}
+
+static void run_metadata_start(struct worker_job *job)
+{
+    struct metadata_start *start = CONTAINER_OF(job, struct metadata_start, job);
+    struct broker *broker = start->broker;
+    enum pst_status status = open_broker_metadata(broker, start->messages);
+    const struct metadata_image *image;
+
+    if (status == PST_OK)
+        status = initial_users_create(broker->options, broker->api.metadata, start->messages);
+    if (status != PST_OK) {
+        end_metadata_start(start, status);
+        return;
+    }
+    producer_ids_set_metadata(broker->api.producer_ids, broker->api.metadata);
+    image = metadata_acquire(broker->api.metadata);
+    broker_apply_options(broker, image);
+    metadata_release(image);
+    register_broker(start);
+}
+
+/* Returns once the partitions, their moves and the coordinators are there. */
+enum pst_status broker_join(struct broker *broker, struct buf *messages)
+{
+    struct metadata_start start = {
+        .broker = broker, .messages = messages, .job = {.run = run_metadata_start}};
+
+    sem_init(&start.ended, 0, 0);
+    workers_submit(broker->api.control, &start.job);
+    await_post(&start.ended);
+    return start.status;
+}
+
+/* ---- meanwhile ---- */
+
+void broker_note_failed_dirs(struct broker *broker)
+{
+    for (unsigned i = 0; i < log_manager_dir_count(broker->api.logs); i++) {
+        const struct log_dir *dir = log_manager_dir(broker->api.logs, i);
+        struct uuid id = log_dir_id(dir);
+
+        if (!log_dir_is_offline(dir) || (broker->failed_dirs & (1ull << i)) != 0)
+            continue;
+        broker->failed_dirs |= 1ull << i;
+        if (!uuid_is_zero(&id)) /* else it was never registered */
+            metadata_note_offline_directory(broker->api.metadata, &id);
+    }
+}
+
+void broker_cordon_dirs(struct broker *broker)
+{
+    struct uuid cordoned[LOG_DIRS_MAX];
+    unsigned count = 0;
+
+    log_manager_cordon(broker->api.logs, str_of(broker->options->cordoned_log_dirs));
+    for (unsigned i = 0; i < log_manager_dir_count(broker->api.logs); i++) {
+        const struct log_dir *dir = log_manager_dir(broker->api.logs, i);
+        struct uuid id = log_dir_id(dir);
+
+        if (log_dir_is_cordoned(dir) && !uuid_is_zero(&id))
+            cordoned[count++] = id;
+    }
+    metadata_note_cordoned_directories(broker->api.metadata, cordoned, count);
+}
+
+/* ---- the end ---- */
+
+struct leaving {
+    struct worker_job job;
+    struct metadata_intent intent;
+    struct broker *broker;
+    int64_t timeout_ms;
+    sem_t left;
+};
+
+static void broker_left(struct metadata_intent *intent)
+{
+    sem_post(&CONTAINER_OF(intent, struct leaving, intent)->left);
+}
+
+static void run_leaving(struct worker_job *job)
+{
+    struct leaving *leaving = CONTAINER_OF(job, struct leaving, job);
+
+    metadata_leave(leaving->broker->api.metadata, leaving->timeout_ms, &leaving->intent);
+}
+
+/* Clients are served until other brokers lead what we have led. */
+void broker_leave(struct broker *broker, int64_t timeout_ms)
+{
+    struct leaving leaving = {
+        .job.run = run_leaving, .intent.done = broker_left, .broker = broker, .timeout_ms = timeout_ms};
+    int64_t epoch;
+
+    if (broker->options->controlled_shutdown_enable) {
+        sem_init(&leaving.left, 0, 0);
+        workers_submit(broker->api.control, &leaving.job);
+        await_post(&leaving.left);
+    }
+    /* One that has not registered has changed nothing since the last stop. */
+    epoch = metadata_broker_epoch(broker->api.metadata);
+    if (epoch < 0)
+        epoch = log_manager_last_broker_epoch(broker->api.logs);
+    log_manager_set_broker_epoch(broker->api.logs, broker->has_unreported_loss ? -1 : epoch);
+}

@@ -1,0 +1,30 @@
+#include "broker/txn/txn_snapshot.h"
+
+#include "broker/coordinator/for_each_shard.h"
+#include "broker/txn/table.h"
+
+static void survey_txns_of(void *arg, struct shard *shard)
+{
+    int64_t now_ms = shard_now_ms(shard);
+    struct open_txns *open = arg;
+    size_t cursor = 0;
+    void *value;
+
+    while (hashmap_next(txn_table(shard)->txns, &cursor, NULL, &value)) {
+        const struct txn *txn = value;
+
+        if (txn->state != TXN_ONGOING && !txn_is_ending(txn))
+            continue;
+        open->count++;
+        if (now_ms - txn->start_ms > open->oldest_ms)
+            open->oldest_ms = now_ms - txn->start_ms;
+    }
+}
+
+struct open_txns txns_survey(struct coordinator *txns)
+{
+    struct open_txns open = {0};
+
+    coordinator_visit(txns, survey_txns_of, &open);
+    return open;
+}

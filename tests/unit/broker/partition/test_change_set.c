@@ -1,0 +1,232 @@
+/* Who follows many partitions hears of those where something has happened, and of no others. */
+#include "broker/partition/change_set.h"
+#include "broker/partition/partition_internal.h"
+
+#include <sched.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#define PARTS  4
+#define ROUNDS 2000
+#define SPINS  2000 /* before a waiting thread yields its CPU */
+
+static struct watch *watch;
+static struct partition *partitions[PARTS];
+static struct watched watched[PARTS];
+static unsigned wakes;
+
+static void note_wake(struct watch_waiter *waiter)
+{
+    (void)waiter;
+    wakes++;
+}
+
+static struct watch_waiter waiter = {note_wake};
+
+static struct partition *new_partition(int index)
+{
+    static const struct uuid topic_id = {.bytes = {1}};
+    struct partition *partition = partition_new(NULL, STR_LITERAL("t"), &topic_id, index, NULL);
+
+    assert_non_null(partition);
+    return partition;
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    wakes = 0;
+    watch = watch_new();
+    assert_non_null(watch);
+    for (int i = 0; i < PARTS; i++) {
+        partitions[i] = new_partition(i);
+        watched[i] = (struct watched){0};
+        watch_add(watch, &watched[i], partitions[i]);
+    }
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    for (int i = 0; i < PARTS; i++) {
+        watch_remove(&watched[i]);
+        partition_unref(partitions[i]);
+    }
+    watch_unref(watch);
+    return 0;
+}
+
+/* Takes the changed ones, which are these, in this order; -1 ends them. */
+static void expect_changed(const int *indexes)
+{
+    for (; *indexes >= 0; indexes++)
+        assert_ptr_equal(watch_next(watch), &watched[*indexes]);
+    assert_int_equal(watch_count(watch), 0);
+    assert_null(watch_next(watch));
+}
+
+#define EXPECT_CHANGED(...) expect_changed((const int[]){__VA_ARGS__, -1})
+
+static void all_are_new_then_only_what_changes(void **state)
+{
+    (void)state;
+    EXPECT_CHANGED(0, 1, 2, 3);
+    partition_wake(partitions[2], NEWS_FOR_REPLICAS);
+    partition_wake(partitions[1], NEWS_FOR_CONSUMERS);
+    partition_wake(partitions[2], NEWS_FOR_REPLICAS);
+    partition_wake(partitions[3], NEWS_TO_NOTE);
+    assert_int_equal(watch_count(watch), 3);
+    EXPECT_CHANGED(2, 1, 3);
+    partition_notify(partitions[0]);
+    watch_again(&watched[1]);
+    partition_notify(partitions[3]);
+    watch_again(&watched[0]); /* after the others */
+    EXPECT_CHANGED(1, 3, 0);
+}
+
+static void only_records_wake(void **state)
+{
+    (void)state;
+    watch_wait(watch, &waiter);
+    partition_wake(partitions[0], NEWS_FOR_CONSUMERS);
+    partition_wake(partitions[1], NEWS_TO_NOTE);
+    watch_again(&watched[2]);
+    assert_int_equal(wakes, 0);
+    partition_wake(partitions[0], NEWS_FOR_REPLICAS);
+    assert_int_equal(wakes, 1);
+    partition_notify(partitions[3]); /* another leader, another log */
+    assert_int_equal(wakes, 2);
+    watch_wait_end(watch, &waiter);
+    partition_notify(partitions[3]);
+    assert_int_equal(wakes, 2);
+}
+
+static void a_second_waiter_takes_the_place_of_the_first(void **state)
+{
+    struct watch_waiter second = {note_wake};
+
+    (void)state;
+    watch_wait(watch, &waiter);
+    watch_wait(watch, &second);
+    watch_wait_end(watch, &waiter);
+    partition_notify(partitions[0]);
+    assert_int_equal(wakes, 1);
+    watch_wait_end(watch, &second);
+}
+
+static void a_partition_that_goes_away_is_let_go_and_told(void **state)
+{
+    (void)state;
+    EXPECT_CHANGED(0, 1, 2, 3);
+    watch_wait(watch, &waiter);
+    assert_true(watch_covers(&watched[1], partitions[1]));
+    partition_wait_unused(partitions[1]); /* returns: nobody holds it */
+    assert_int_equal(wakes, 1);
+    assert_false(watch_covers(&watched[1], partitions[1]));
+    EXPECT_CHANGED(1);
+    partition_notify(partitions[1]);
+    assert_int_equal(watch_count(watch), 0);
+    watch_remove(&watched[1]);
+    watch_add(watch, &watched[1], partitions[1]); /* somebody had found it just before */
+    assert_false(watch_covers(&watched[1], partitions[1]));
+    EXPECT_CHANGED(1);
+    watch_wait_end(watch, &waiter);
+}
+
+static pthread_mutex_t registry = PTHREAD_MUTEX_INITIALIZER; /* for partitions[0] */
+
+static struct partition *find_first(void)
+{
+    struct partition *partition;
+
+    pthread_mutex_lock(&registry);
+    partition = partition_ref(partitions[0]);
+    pthread_mutex_unlock(&registry);
+    return partition;
+}
+
+static void *replace_first(void *arg)
+{
+    (void)arg;
+    for (int i = 0; i < ROUNDS; i++) {
+        struct partition *before = partitions[0];
+        struct partition *after = new_partition(0);
+
+        pthread_mutex_lock(&registry);
+        partitions[0] = after;
+        pthread_mutex_unlock(&registry);
+        partition_wake(before, NEWS_FOR_REPLICAS);
+        partition_wait_unused(before);
+        partition_unref(before);
+    }
+    return NULL;
+}
+
+/* What has no reference must not be touched when it is gone: for the sanitizers. */
+static void watchers_and_partitions_may_go_at_the_same_time(void **state)
+{
+    pthread_t thread;
+
+    (void)state;
+    assert_int_equal(pthread_create(&thread, NULL, replace_first, NULL), 0);
+    for (int i = 0; i < ROUNDS; i++) {
+        struct partition *partition = find_first();
+
+        watch_remove(&watched[0]);
+        watch_add(watch, &watched[0], partition);
+        partition_unref(partition);
+        (void)watch_next(watch);
+    }
+    pthread_join(thread, NULL);
+}
+
+static void *dismiss(void *partition)
+{
+    partition_wait_unused(partition);
+    return NULL;
+}
+
+/* An owner may free its entry as soon as the partition is gone, so the partition must be done with it by
+ * then. */
+static void a_partition_is_reported_in_the_step_that_removes_it(void **state)
+{
+    (void)state;
+    for (int i = 0; i < ROUNDS; i++) {
+        struct partition *partition = new_partition(0);
+        pthread_t thread;
+        unsigned changed;
+
+        watch_remove(&watched[0]);
+        watch_add(watch, &watched[0], partition);
+        while (watch_next(watch) != NULL)
+            continue;
+        assert_int_equal(pthread_create(&thread, NULL, dismiss, partition), 0);
+        for (unsigned spins = 0; watch_covers(&watched[0], partition); spins++)
+            if (spins > SPINS)
+                sched_yield();
+        changed = watch_count(watch);
+        pthread_join(thread, NULL);
+        partition_unref(partition);
+        assert_int_equal(changed, 1);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(all_are_new_then_only_what_changes, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(only_records_wake, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_second_waiter_takes_the_place_of_the_first, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_partition_that_goes_away_is_let_go_and_told, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(watchers_and_partitions_may_go_at_the_same_time, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_partition_is_reported_in_the_step_that_removes_it, set_up,
+                                        tear_down),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

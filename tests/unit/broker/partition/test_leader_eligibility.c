@@ -1,0 +1,130 @@
+/* When broker 1's replica of a partition on brokers 1, 2 and 3 must not lead. */
+#include "broker/partition/leader_eligibility.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+static int32_t ids[] = {1, 2, 3};
+static struct uuid directories[3];
+static const struct replica_condition full = {.is_full = true}, unopened = {.is_unopened = true},
+                                      damaged = {.is_damaged = true}, incomplete = {.loss = MARK_INCOMPLETE};
+
+/* The ISR is brokers 1 to isr_count; none is marked. */
+static struct metadata_partition *led_by(int32_t leader, int32_t isr_count)
+{
+    static struct metadata_partition partition;
+
+    for (unsigned i = 0; i < 3; i++)
+        directories[i] = (struct uuid){{9, (uint8_t)i}};
+    partition = (struct metadata_partition){.leader = leader,
+                                            .replicas = ids,
+                                            .replica_count = 3,
+                                            .isr = ids,
+                                            .isr_count = isr_count,
+                                            .directories = directories};
+    return &partition;
+}
+
+static void mark(int32_t broker_id, enum replica_mark with)
+{
+    directories[broker_id - 1] = replica_mark_id(with);
+}
+
+static void a_full_or_damaged_leader_yields_only_to_a_usable_replica_in_sync(void **state)
+{
+    struct metadata_partition *partition;
+
+    (void)state;
+    assert_int_equal(replica_mark_wanted(led_by(1, 2), 1, &full), MARK_UNAVAILABLE);
+    assert_int_equal(replica_mark_wanted(led_by(1, 2), 1, &damaged), MARK_UNAVAILABLE);
+    assert_int_equal(replica_mark_wanted(led_by(1, 1), 1, &full), MARK_NONE);
+    partition = led_by(1, 2);
+    mark(2, MARK_UNAVAILABLE);
+    assert_int_equal(replica_mark_wanted(partition, 1, &full), MARK_NONE);
+}
+
+static void a_full_replica_returns_with_space_or_when_no_other_leads(void **state)
+{
+    struct metadata_partition *partition = led_by(2, 3);
+
+    (void)state;
+    assert_int_equal(replica_mark_wanted(partition, 1, &full), MARK_NONE);
+    mark(1, MARK_UNAVAILABLE);
+    assert_int_equal(replica_mark_wanted(partition, 1, &full), MARK_UNAVAILABLE);
+    assert_int_equal(replica_mark_wanted(partition, 1, &(struct replica_condition){0}), MARK_NONE);
+    partition->leader = METADATA_NO_LEADER;
+    assert_int_equal(replica_mark_wanted(partition, 1, &full), MARK_NONE);
+    assert_int_equal(replica_mark_wanted(partition, 1, &unopened), MARK_UNAVAILABLE);
+}
+
+static void a_lone_replica_is_never_marked(void **state)
+{
+    struct metadata_partition *partition = led_by(1, 1);
+
+    (void)state;
+    partition->replica_count = 1;
+    assert_int_equal(replica_mark_wanted(partition, 1, &unopened), MARK_NONE);
+    assert_true(replica_loss_is_over(partition, 1, &incomplete));
+}
+
+static void a_loss_is_over_after_rejoining_the_isr_under_the_mark(void **state)
+{
+    struct metadata_partition *partition = led_by(2, 3);
+
+    (void)state;
+    assert_false(replica_loss_is_over(partition, 1, &incomplete)); /* the ISR of before the loss */
+    mark(1, MARK_INCOMPLETE);
+    assert_true(replica_loss_is_over(partition, 1, &incomplete));
+    assert_false(replica_loss_is_over(partition, 1, &(struct replica_condition){.loss = MARK_GAPS}));
+    partition->isr = ids + 1;
+    partition->isr_count = 2;
+    assert_false(replica_loss_is_over(partition, 1, &incomplete));
+}
+
+/* No other replica can be elected while this one is the whole ISR. */
+static void a_loss_is_over_if_the_leader_leaves_right_after_the_replica_has_rejoined(void **state)
+{
+    struct metadata_partition *partition = led_by(METADATA_NO_LEADER, 1);
+    struct replica_condition rejoined = {.loss = MARK_INCOMPLETE, .has_left_isr = true};
+
+    (void)state;
+    mark(1, MARK_INCOMPLETE);
+    assert_true(replica_loss_is_over(partition, 1, &rejoined));
+    assert_false(replica_loss_is_over(partition, 1, &incomplete));
+    partition->isr_count = 0;
+    assert_false(replica_loss_is_over(partition, 1, &rejoined));
+}
+
+static void the_last_leader_stays_out_until_all_have_lost_records(void **state)
+{
+    struct metadata_partition *partition = led_by(METADATA_NO_LEADER, 0);
+
+    (void)state;
+    partition->last_eligible = ids;
+    partition->last_eligible_count = 1;
+    mark(1, MARK_INCOMPLETE);
+    mark(2, MARK_GAPS);
+    assert_false(replica_loss_is_over(partition, 1, &incomplete));
+    assert_true(replica_loss_is_over(
+        partition, 1, &(struct replica_condition){.loss = MARK_INCOMPLETE, .accepts_loss = true}));
+    mark(3, MARK_INCOMPLETE);
+    assert_true(replica_loss_is_over(partition, 1, &incomplete));
+    assert_false(replica_loss_is_over(partition, 3, &incomplete));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_full_or_damaged_leader_yields_only_to_a_usable_replica_in_sync),
+        cmocka_unit_test(a_full_replica_returns_with_space_or_when_no_other_leads),
+        cmocka_unit_test(a_lone_replica_is_never_marked),
+        cmocka_unit_test(a_loss_is_over_after_rejoining_the_isr_under_the_mark),
+        cmocka_unit_test(a_loss_is_over_if_the_leader_leaves_right_after_the_replica_has_rejoined),
+        cmocka_unit_test(the_last_leader_stays_out_until_all_have_lost_records),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
