@@ -3,7 +3,7 @@
 
 #include "client/consumer/group_client.h"
 #include "client/core/call.h"
-#include "client/core/monotonic_cond.h"
+#include "common/os/monotonic_cond.h"
 #include "protocol/error_codes.h"
 
 #include <errno.h>

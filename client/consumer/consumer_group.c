@@ -3,8 +3,8 @@
 #include "client/consumer/consumer.h"
 #include "client/consumer/group_client.h"
 #include "client/core/call.h"
-#include "client/core/monotonic_cond.h"
 #include "client/core/result.h"
+#include "common/os/monotonic_cond.h"
 #include "protocol/error_codes.h"
 
 #include <stdlib.h>

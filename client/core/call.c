@@ -1,6 +1,6 @@
 #include "client/core/call.h"
 
-#include "client/core/monotonic_cond.h"
+#include "common/os/monotonic_cond.h"
 #include "protocol/api.h"
 
 #include <stdio.h>

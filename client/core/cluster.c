@@ -1,6 +1,6 @@
 #include "client/core/cluster.h"
 
-#include "client/core/monotonic_cond.h"
+#include "common/os/monotonic_cond.h"
 #include "msg/metadata.h"
 #include "protocol/api.h"
 #include "protocol/error_codes.h"

@@ -2,7 +2,7 @@
 #include "client/producer/producer.h"
 
 #include "client/core/call.h"
-#include "client/core/monotonic_cond.h"
+#include "common/os/monotonic_cond.h"
 #include "common/random.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch_builder.h"

@@ -5,6 +5,7 @@
 #include "broker/log/repair.h"
 #include "common/meter/pace.h"
 #include "common/os/logger.h"
+#include "common/os/monotonic_cond.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -37,7 +38,7 @@ struct cleaner {
 
 /* Waits are taken when they are worth it, and cut into steps that notice the end. */
 #define WAIT_US_MIN  20000
-#define WAIT_STEP_NS 10000000
+#define WAIT_STEP_US 10000
 
 struct cleaning {
     struct cleaner *cleaner;
@@ -58,15 +59,7 @@ static void cleaner_used_disk(void *arg, uint64_t bytes)
 
     pthread_mutex_lock(&cleaner->mutex);
     while (cleaner_is_ahead(cleaner, bytes) && !cleaner->stopping && !log_compaction_stopped(cleaning->log)) {
-        struct timespec step;
-
-        clock_gettime(CLOCK_REALTIME, &step); /* what a condition variable counts by */
-        step.tv_nsec += WAIT_STEP_NS;
-        if (step.tv_nsec >= 1000000000) {
-            step.tv_nsec -= 1000000000;
-            step.tv_sec++;
-        }
-        pthread_cond_timedwait(&cleaner->stopped, &cleaner->mutex, &step);
+        monotonic_cond_wait_for(&cleaner->stopped, &cleaner->mutex, WAIT_STEP_US);
         bytes = 0;
     }
     pthread_mutex_unlock(&cleaner->mutex);
@@ -271,7 +264,7 @@ enum pst_status cleaner_new(struct log_manager *manager, const struct cleaner_se
         return status;
     }
     pthread_mutex_init(&cleaner->mutex, NULL);
-    pthread_cond_init(&cleaner->stopped, NULL);
+    monotonic_cond_init(&cleaner->stopped);
     cleaner->last_ms = clock_monotonic_us(manager->env.clock) / 1000;
     for (unsigned i = 0; i < CLEANER_THREADS_MAX; i++)
         cleaner->threads[i].cleaner = cleaner;

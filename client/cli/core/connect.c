@@ -1,5 +1,6 @@
 /* Connects to the brokers, and reports trouble while a command waits for them. */
 #include "client/cli/core/cli.h"
+#include "common/os/monotonic_cond.h"
 
 #include "common/str.h"
 
@@ -17,7 +18,7 @@ struct cli_watcher {
     bool ended; /* with the lock */
 };
 
-#define WATCH_NS   200000000
+#define WATCH_US   200000
 #define TROUBLE_US 1000000 /* a broker that restarts is back before that */
 
 /* By one side or the other, and not to be helped by waiting. */
@@ -29,13 +30,7 @@ static bool is_refusal(pst_err_t code)
 /* With the lock, which is free while this waits.  False: ended. */
 static bool wait_a_little(struct cli_watcher *watcher)
 {
-    struct timespec until;
-
-    clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_nsec += WATCH_NS;
-    until.tv_sec += until.tv_nsec / 1000000000;
-    until.tv_nsec %= 1000000000;
-    pthread_cond_timedwait(&watcher->change, &watcher->lock, &until);
+    monotonic_cond_wait_for(&watcher->change, &watcher->lock, WATCH_US);
     return !watcher->ended;
 }
 
@@ -78,7 +73,7 @@ static void start_watcher(struct cli *cli)
         return;
     watcher->cli = cli;
     pthread_mutex_init(&watcher->lock, NULL);
-    pthread_cond_init(&watcher->change, NULL);
+    monotonic_cond_init(&watcher->change);
     if (pthread_create(&watcher->thread, NULL, watch, watcher) == 0)
         cli->watcher = watcher;
     else

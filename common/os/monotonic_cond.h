@@ -1,7 +1,9 @@
-/* Conditions whose deadlines are times of the monotonic clock, as everywhere in the client: setting the
+/* Conditions whose deadlines are times of the monotonic clock: setting the
  * system's clock neither ends a wait nor prolongs it. */
-#ifndef PENSTOCK_CLIENT_CORE_MONOTONIC_COND_H
-#define PENSTOCK_CLIENT_CORE_MONOTONIC_COND_H
+#ifndef PENSTOCK_COMMON_OS_MONOTONIC_COND_H
+#define PENSTOCK_COMMON_OS_MONOTONIC_COND_H
+
+#include "common/os/clock.h"
 
 #include <pthread.h>
 #include <stdint.h>
@@ -26,6 +28,12 @@ static inline void monotonic_cond_wait(pthread_cond_t *cond, pthread_mutex_t *lo
         pthread_cond_wait(cond, lock);
     else
         pthread_cond_timedwait(cond, lock, &until);
+}
+
+/* As monotonic_cond_wait, for at most `timeout_us`. */
+static inline void monotonic_cond_wait_for(pthread_cond_t *cond, pthread_mutex_t *lock, int64_t timeout_us)
+{
+    monotonic_cond_wait(cond, lock, clock_monotonic_us(&real_clock) + timeout_us);
 }
 
 #endif
