@@ -247,19 +247,6 @@ bool partition_is_moving(struct partition *partition)
     return moving;
 }
 
-enum pst_status partition_make_safe(struct partition *partition)
-{
-    enum pst_status status;
-    unsigned visit;
-    struct log *log = partition_enter(partition, &visit);
-
-    if (log == NULL)
-        return PST_OFFLINE;
-    status = log_flush(log);
-    partition_leave(partition, visit);
-    return status;
-}
-
 /* ---- reading ---- */
 
 static int64_t end_of_view(const struct log_offsets *offsets, enum partition_view view)

@@ -220,8 +220,6 @@ void partition_wait_safe(struct partition *partition, struct partition_promise *
 void partition_wait_cancel(struct partition *partition, struct partition_promise *promise);
 /* The same for all of them: nobody is served any more. */
 void partition_end_promises(struct partition *partition);
-/* All there is, on this node's disk; blocks. */
-MUST_CHECK enum pst_status partition_make_safe(struct partition *partition);
 
 /* How far somebody may see. */
 enum partition_view {

@@ -78,7 +78,7 @@ pst_err_t pst_client_new(const struct pst_config *config, struct pst_client **re
         goto fail;
     client->cluster.config = client->config;
     client->cluster.env.random = seed();
-    code = cluster_open(&client->cluster, error);
+    code = cluster_cache_open(&client->cluster, error);
     if (code != PST_ERR_NONE)
         goto fail_cluster;
     if (reactor_start(&client->reactor) != PST_OK) {
@@ -89,7 +89,7 @@ pst_err_t pst_client_new(const struct pst_config *config, struct pst_client **re
     return PST_ERR_NONE;
 
 fail_cluster:
-    cluster_close(&client->cluster);
+    cluster_cache_close(&client->cluster);
     reactor_close(&client->reactor);
     security_close(&client->cluster.env.settings);
 fail:
@@ -110,7 +110,7 @@ void pst_client_free(struct pst_client *client)
     if (client == NULL || client_check(client, NULL) != PST_ERR_NONE)
         return;
     reactor_stop(&client->reactor);
-    cluster_close(&client->cluster);
+    cluster_cache_close(&client->cluster);
     reactor_close(&client->reactor);
     security_close(&client->cluster.env.settings);
     pst_config_free(client->config);

@@ -697,7 +697,7 @@ pst_err_t cluster_refusal(struct cluster *cluster, struct pst_error *error)
     return code;
 }
 
-pst_err_t cluster_open(struct cluster *cluster, struct pst_error *error)
+pst_err_t cluster_cache_open(struct cluster *cluster, struct pst_error *error)
 {
     pthread_mutex_init(&cluster->lock, NULL);
     monotonic_cond_init(&cluster->changed);
@@ -713,7 +713,7 @@ pst_err_t cluster_open(struct cluster *cluster, struct pst_error *error)
     return add_bootstrap_nodes(cluster, error);
 }
 
-void cluster_close(struct cluster *cluster)
+void cluster_cache_close(struct cluster *cluster)
 {
     size_t cursor = 0;
     struct str name;

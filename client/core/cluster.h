@@ -96,8 +96,8 @@ struct cluster {
 
 /* Begins with bootstrap.servers.  PST_ERR_INVALID_CONFIG, PST_ERR_NO_MEMORY.  The client fills in
  * env and config before. */
-pst_err_t cluster_open(struct cluster *cluster, struct pst_error *error);
-void cluster_close(struct cluster *cluster);
+pst_err_t cluster_cache_open(struct cluster *cluster, struct pst_error *error);
+void cluster_cache_close(struct cluster *cluster);
 
 /* Any thread.  The topic, known or not; new names are asked for, and created by that when may_create and
  * allow.auto.create.topics say so.  NULL: out of memory. */

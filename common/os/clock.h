@@ -14,15 +14,6 @@ struct clock {
 
 extern const struct clock real_clock;
 
-struct manual_clock {
-    struct clock clock; /* pass &manual.clock */
-    _Atomic int64_t now_us;
-    _Atomic int64_t wall_base_ms; /* wall time at now_us == 0 */
-};
-
-void manual_clock_init(struct manual_clock *manual, int64_t wall_ms);
-void manual_clock_advance_ms(struct manual_clock *manual, int64_t ms);
-
 static inline int64_t clock_wall_ms(const struct clock *clock)
 {
     return clock->wall_ms(clock);

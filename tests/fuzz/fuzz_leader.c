@@ -15,6 +15,7 @@
 #include "protocol/api.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/log_fixture.h"
+#include "tests/support/manual_clock.h"
 #include "tests/support/temp_dir.h"
 
 #include "msg/fetch.h"

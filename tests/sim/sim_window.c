@@ -2,6 +2,7 @@
 
 #include "broker/log/log_internal.h"
 #include "tests/sim/inline_workers.h"
+#include "tests/support/manual_clock.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

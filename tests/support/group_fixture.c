@@ -4,6 +4,7 @@
 #include "broker/group/kind.h"
 #include "common/bug.h"
 #include "protocol/error_codes.h"
+#include "tests/support/manual_clock.h"
 
 #include <stdlib.h>
 

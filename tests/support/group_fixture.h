@@ -8,6 +8,7 @@
 #include "broker/group/core/table.h"
 #include "broker/options/options.h"
 #include "common/os/clock.h"
+#include "tests/support/manual_clock.h"
 
 #define GROUP_NOW_MS INT64_C(1700000000000)
 

@@ -1,6 +1,7 @@
 #include "tests/support/log_fixture.h"
 
 #include "protocol/record_batch_builder.h"
+#include "tests/support/manual_clock.h"
 #include "tests/support/temp_dir.h"
 
 #include <errno.h>

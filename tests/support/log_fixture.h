@@ -6,6 +6,7 @@
 #include "broker/log/log.h"
 #include "common/os/clock.h"
 #include "protocol/record_batch.h"
+#include "tests/support/manual_clock.h"
 
 #define FIXTURE_NOW_MS INT64_C(1700000000000)
 

@@ -8,6 +8,7 @@
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "tests/sim/inline_workers.h"
+#include "tests/support/manual_clock.h"
 
 #include "msg/fetch.h"
 #include "msg/list_offsets.h"

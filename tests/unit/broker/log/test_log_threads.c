@@ -2,6 +2,7 @@
 #include "broker/log/compaction/compaction.h"
 #include "broker/log/log_internal.h"
 #include "tests/support/log_fixture.h"
+#include "tests/support/manual_clock.h"
 
 #include <limits.h>
 #include <pthread.h>

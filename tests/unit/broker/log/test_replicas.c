@@ -1,6 +1,7 @@
 /* Leading, following, and batches from a leader. */
 #include "broker/log/log_internal.h"
 #include "tests/support/log_fixture.h"
+#include "tests/support/manual_clock.h"
 #include "tests/support/temp_dir.h"
 
 #include <errno.h>

@@ -2,6 +2,7 @@
  * of power, in tests/unit/sim/test_crash_follower.c. */
 #include "broker/log/log_internal.h"
 #include "tests/support/log_fixture.h"
+#include "tests/support/manual_clock.h"
 #include "tests/support/temp_dir.h"
 
 #include <errno.h>

@@ -4,6 +4,7 @@
 #include "broker/log/write.h"
 #include "protocol/record_batch.h"
 #include "tests/support/log_fixture.h"
+#include "tests/support/manual_clock.h"
 #include "tests/support/temp_dir.h"
 
 #include <errno.h>

@@ -1,5 +1,6 @@
 /* The limits of connections as Kafka counts them. */
 #include "broker/net/admission.h"
+#include "tests/support/manual_clock.h"
 
 #include <arpa/inet.h>
 #include <setjmp.h>

@@ -9,6 +9,7 @@
 #include "protocol/error_codes.h"
 #include "tests/sim/dice.h"
 #include "tests/support/log_fixture.h"
+#include "tests/support/manual_clock.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

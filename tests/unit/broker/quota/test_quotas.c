@@ -2,6 +2,7 @@
 #include "broker/metadata/image/record.h"
 #include "broker/quota/buckets.h"
 #include "broker/quota/throttle.h"
+#include "tests/support/manual_clock.h"
 
 #include "msg/client_quota_record.h"
 

@@ -1,5 +1,6 @@
 /* Stores that change while the daemon runs. */
 #include "broker/security/certificates.h"
+#include "tests/support/manual_clock.h"
 
 #include "common/auth/tls.h"
 #include "common/os/logger.h"

@@ -3,6 +3,7 @@
  * Partitions are written as a letter for the topic, a digit and the offset wanted: "a0@5 b1@0". */
 #include "broker/api/data/fetch_session.h"
 #include "protocol/error_codes.h"
+#include "tests/support/manual_clock.h"
 
 #include "msg/fetch.h"
 

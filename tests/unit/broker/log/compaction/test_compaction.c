@@ -4,6 +4,7 @@
  * of b, an empty value of c.  Batches are shown as "[first-last]" in front of their records, with "h" when
  * they have a delete horizon and "!" for a control batch. */
 #include "broker/log/compaction/compaction.h"
+#include "tests/support/manual_clock.h"
 
 #include "broker/log/log_internal.h"
 #include "broker/log/swap.h"

@@ -1,5 +1,6 @@
 /* Which logs are compacted when, and what becomes of one that cannot be. */
 #include "broker/log/manager/cleaner.h"
+#include "tests/support/manual_clock.h"
 
 #include "broker/log/compaction/compaction.h"
 #include "broker/log/manager/log_manager_internal.h"

@@ -2,6 +2,7 @@
 #include "broker/log/files/checkpoint.h"
 #include "broker/log/manager/log_manager.h"
 #include "tests/support/log_fixture.h"
+#include "tests/support/manual_clock.h"
 #include "tests/support/quiet_manager.h"
 #include "tests/support/temp_dir.h"
 
