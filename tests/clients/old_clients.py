@@ -26,4 +26,6 @@ def suite_of(name, program):
     return run
 
 
-SUITES = {"old-sarama": suite_of("old-sarama", sarama), "ruby-kafka": suite_of("ruby-kafka", ruby_kafka)}
+SUITES = {"old-sarama": suite_of("old-sarama", sarama)}
+# This suite needs Ruby and RubyGems, which nothing else does, so it runs only when it is named.
+NAMED_SUITES = {"ruby-kafka": suite_of("ruby-kafka", ruby_kafka)}

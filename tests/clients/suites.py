@@ -526,4 +526,5 @@ LONG_SUITES = {
     "librdkafka-tests": librdkafka_tests("classic"),
     "librdkafka-tests-848": librdkafka_tests("consumer"),
     "turns": turns.turns,
+    **old_clients.NAMED_SUITES,
 }

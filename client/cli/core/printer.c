@@ -115,8 +115,8 @@ static void write_formatted(const struct printer *printer, const struct pst_mess
 }
 
 /* Names and values alternate in one list.  False: some of them are not UTF-8. */
-static bool put_record_headers(struct buf *json, const char *name, const struct pst_message *message,
-                               void (*put)(struct buf *to, const char *name, struct str bytes))
+static bool print_record_headers(struct buf *json, const char *name, const struct pst_message *message,
+                                 void (*put)(struct buf *to, const char *name, struct str bytes))
 {
     struct pst_header header;
     bool is_text = true;
@@ -143,8 +143,8 @@ static void write_json(const struct printer *printer, const struct pst_message *
     json_put_number(json, "offset", message->offset);
     json_put_text(json, "tstype", str_of(message->log_append_time ? "logappend" : "create"));
     json_put_number(json, "ts", message->timestamp_ms);
-    if (!put_record_headers(json, "headers", message, json_put_text))
-        put_record_headers(json, "headers_base64", message, json_put_base64);
+    if (!print_record_headers(json, "headers", message, json_put_text))
+        print_record_headers(json, "headers_base64", message, json_put_base64);
     json_put_lossless(json, "key", str_of_bytes(message->key, message->key_bytes));
     json_put_lossless(json, "payload", str_of_bytes(message->value, message->value_bytes));
     json_line_end(printer->out);

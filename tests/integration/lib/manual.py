@@ -2,8 +2,7 @@
 import contextlib, glob, os, re, shlex, signal, socket, struct, subprocess, sys, threading
 from typing import NamedTuple
 
-from penstock import BUILD, TMP
-from penstock import ROOT
+from penstock import BUILD, ROOT, TMP
 
 PROGRAMS = os.path.abspath(BUILD)
 FENCE = re.compile(r"^(?P<indent> *)```(?P<language>\w*)\n(?P<text>.*?)^(?P=indent)```$", re.M | re.S)
