@@ -11,7 +11,8 @@ PREFIX ?= /usr/local
 LIBDIR ?= $(PREFIX)/lib
 # where the daemon's properties file is: /etc for what is installed in /usr
 SYSCONFDIR ?= $(if $(filter /usr,$(PREFIX)),/etc,$(PREFIX)/etc)
-VERSION := 0.1.0
+# The only place that defines the version.
+VERSION := 0.3.0
 SOVERSION := 0
 
 CC     ?= cc

@@ -41,7 +41,8 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: penstock
-          image: penstock:0.1.0
+          image: penstock:latest
+          imagePullPolicy: IfNotPresent
           env:
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}

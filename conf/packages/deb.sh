@@ -53,6 +53,7 @@ finish() {
     for file in triggers conffiles shlibs; do
         [ ! -e "$here/debian/$1.$file" ] || install -m 644 "$here/debian/$1.$file" "$root/DEBIAN/$file"
     done
+    [ ! -e "$root/DEBIAN/shlibs" ] || sed -i "s/@VERSION@/$version/" "$root/DEBIAN/shlibs"
     (cd "$root" && find usr -type f -print0 | LC_ALL=C sort -z | xargs -0 md5sum) >"$root/DEBIAN/md5sums"
     {
         echo "Package: $1"

@@ -93,7 +93,7 @@ PST_PUBLIC const char *pst_err_text(pst_err_t code);
 /* Whether the same call may succeed later without any change. */
 PST_PUBLIC bool pst_err_is_retriable(pst_err_t code);
 
-/* "0.1.0" */
+/* Returns the version of the library, as "MAJOR.MINOR.PATCH". */
 PST_PUBLIC const char *pst_version(void);
 
 /* ---- configuration ---- */

@@ -7,6 +7,7 @@ import rooms
 from penstock import ROOT, BUILD, TMP, run
 
 SYSTEM = os.environ.get("PENSTOCK_ROOT", "/")
+VERSION = subprocess.check_output([os.path.join(BUILD, "penstock"), "--version"], text=True).split()[1]
 CONFIGURATION = "/etc/penstock/penstock.properties"
 
 
@@ -21,7 +22,7 @@ def make(version, target="deb-files"):
 
 
 def the_packages_please_lintian():
-    first = make("0.1.0")
+    first = make(VERSION)
     assert [os.path.basename(path).split("_")[0] for path in first] == ["libpenstock-dev", "libpenstock0", "penstock"], first
     if shutil.which("lintian") is None:
         print("no lintian: the packages are not checked for Debian's rules")
@@ -63,7 +64,7 @@ grep -o 'daemon.ready.*address=[^ ]*' $ROOT/tmp/log || cat $ROOT/tmp/log
 echo kept | inside penstock produce -t orders
 kill $!
 wait $!
-""", PACKAGES=" ".join(make("0.1.0")))
+""", PACKAGES=" ".join(make(VERSION)))
     for line in ("2750 root:penstock", "640 root:penstock", "/etc/systemd/system/multi-user.target.wants/penstock.service", "1",
                  "secret"):
         assert line in out.splitlines(), (line, out)
@@ -79,8 +80,8 @@ install_packages $PACKAGES
 cat $ROOT%s
 inside stat -c '%%a %%U:%%G' /etc/penstock /etc/penstock/key.pem
 inside dpkg-query -W penstock libpenstock0
-""" % (CONFIGURATION, CONFIGURATION), PACKAGES=" ".join(make("0.1.1")))
-    for line in ("num.partitions=7", "2770 root:penstock", "600 root:penstock", "penstock\t0.1.1"):
+""" % (CONFIGURATION, CONFIGURATION), PACKAGES=" ".join(make(VERSION + ".1")))
+    for line in ("num.partitions=7", "2770 root:penstock", "600 root:penstock", "penstock\t%s.1" % VERSION):
         assert line in out.splitlines(), (line, out)
 
 
@@ -111,8 +112,8 @@ inside penstockd -c /etc/penstock/penstock.properties --check-config
 test -e $ROOT/usr/lib64/libpenstock.so.0
 inside rpm --erase penstock
 ! inside which penstockd penstock
-""", PACKAGES=" ".join(make("0.1.0", "rpm-files")))
-    assert out.splitlines() == ["2750 root:penstock", "640 root:penstock", "penstock 0.1.0", "the options are valid"], out
+""", PACKAGES=" ".join(make(VERSION, "rpm-files")))
+    assert out.splitlines() == ["2750 root:penstock", "640 root:penstock", "penstock " + VERSION, "the options are valid"], out
 
 
 if os.path.basename(os.path.normpath(BUILD)) in ("asan", "tsan", "fuzz") or shutil.which("dpkg-shlibdeps") is None:
