@@ -3,7 +3,7 @@
 
 A folder may include only its own headers and those of folders above it in LAYERS. The check also fails for a folder that
 LAYERS does not list, for a folder with too many modules, and for a folder of tests/unit that mirrors no source folder.
-`layers.py --table` prints the list as it appears in broker/ARCHITECTURE.md.
+broker/README.md repeats the list as a table, which `layers.py --table` prints.
 """
 import re
 import sys
@@ -123,6 +123,8 @@ def problems() -> Iterator[str]:
         yield f"{folder} has no sources: remove it from LAYERS"
     for folder in sorted({str(path.parent.relative_to("tests/unit")) for path in sources("tests/unit")} - LAYERS.keys() - UNIT_EXTRAS):
         yield f"tests/unit/{folder} mirrors no source folder"
+    if table() not in (ROOT / "broker/README.md").read_text(encoding="utf-8"):
+        yield "the table of folders in broker/README.md is out of date: replace it with the output of --table"
 
 
 def main() -> int:
