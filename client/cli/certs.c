@@ -61,6 +61,7 @@ struct certs {
     struct buf known_hosts;
     const char *data;         /* --data; NULL: DATA in the directory, if there is a user */
     char data_path[PATH_MAX]; /* absolute; "": the settings name none */
+    struct stat data_owner;   /* of --data; all zero without the flag */
     bool keeps_settings;      /* only the certificate of a broker with logins is renewed */
     int64_t days;
     int64_t port;
@@ -234,15 +235,14 @@ static bool write_client_settings(const struct certs *certs, const char *name, c
 static bool write_broker_files(const struct certs *certs, const char *name, const struct buf *pem)
 {
     bool by_group = out_dir_is_for_service(&certs->dir);
-    struct stat data;
-    bool by_owner =
-        !by_group && certs->data != NULL && ownership_find(certs->data, &data) && data.st_uid != 0;
+    bool by_owner = !by_group && certs->data_owner.st_uid != 0;
     struct buf settings;
     bool done;
 
     buf_init(&settings, PEM_BYTES_MAX);
     write_broker_settings(certs, name, &settings);
-    done = out_dir_write(&certs->dir, name, ".pem", by_group ? 0640 : 0600, by_owner ? &data : NULL, pem) &&
+    done = out_dir_write(&certs->dir, name, ".pem", by_group ? 0640 : 0600,
+                         by_owner ? &certs->data_owner : NULL, pem) &&
            (certs->keeps_settings || out_dir_write(&certs->dir, name, ".properties", 0644, NULL, &settings));
     buf_free(&settings);
     return done;
@@ -391,6 +391,8 @@ static bool find_data(struct certs *certs)
                 "the packaged service cannot write to %s; for the service, use --data /var/lib/penstock",
                 certs->data_path);
     }
+    if (certs->data != NULL && !ownership_find(&certs->cli, certs->data, &certs->data_owner))
+        return false;
     if (certs->data == NULL || realpath(certs->data, certs->data_path) != NULL)
         return true;
     if (errno == ENOENT && certs->data[0] != '\0' &&

@@ -10,26 +10,30 @@
 
 #define NAME_LENGTH_MAX 60u /* a CN has up to 64 characters */
 
-static bool create_out_dir(const char *path)
+/* The parent's owner creates the directory. */
+static bool create_out_dir(const struct cli *cli, const char *path)
 {
-    struct stat parent;
+    struct ownership ownership;
     mode_t mask;
     bool made;
 
-    if (!ownership_find(path, &parent))
+    if (!ownership_begin(cli, path, &ownership))
         return false;
     mask = umask(022); /* the broker's user must be able to enter it */
-    made = mkdir(path, 0755) == 0;
+    made = mkdir(path, 0755) == 0 || errno == EEXIST;
     umask(mask);
     if (!made)
-        return errno == EEXIST;
-    return geteuid() != 0 || parent.st_uid == 0 || lchown(path, parent.st_uid, parent.st_gid) == 0;
+        cli_complain(cli, "%s: %s", path, strerror(errno));
+    ownership_end(&ownership);
+    return made;
 }
 
 bool out_dir_open(struct out_dir *dir, const struct cli *cli, const char *path, bool replace)
 {
     *dir = (struct out_dir){.cli = cli, .replace = replace};
-    if (create_out_dir(path) && realpath(path, dir->path) != NULL && stat(dir->path, &dir->info) == 0)
+    if ((access(path, F_OK) != 0 && !create_out_dir(cli, path)) || !ownership_find(cli, path, &dir->info))
+        return false;
+    if (realpath(path, dir->path) != NULL)
         return true;
     cli_complain(cli, "%s: %s", path, strerror(errno));
     return false;

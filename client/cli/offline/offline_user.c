@@ -69,11 +69,12 @@ bool offline_user_alter(const struct cli *cli, const struct offline_user *user)
     struct secrets secrets[MECHANISM_COUNT];
     enum pst_status status = PST_OK;
     unsigned count = 0;
-    struct stat owner = {0};
+    struct ownership ownership;
     struct buf reason;
     mode_t mask;
-    bool owned;
 
+    if (!ownership_begin(cli, user->data, &ownership))
+        return false;
     for (size_t i = 0; i < MECHANISM_COUNT; i++) {
         if (user->mechanism != 0 && user->mechanism != (int)mechanisms[i])
             continue;
@@ -84,13 +85,12 @@ bool offline_user_alter(const struct cli *cli, const struct offline_user *user)
         count++;
     }
     buf_init(&reason, REASON_BYTES_MAX);
-    ownership_find(user->data, &owner);
     create_parents(user->data);
     mask = umask(077); /* the metadata holds what a password can be guessed from */
     if (status == PST_OK)
         status = offline_alter_credentials(user->data, user->node, credentials, count, &reason);
     umask(mask);
-    owned = ownership_restore(cli, user->data, &owner);
+    ownership_end(&ownership);
     explicit_bzero(secrets, sizeof secrets);
     if (status == PST_BUSY)
         cli_complain(
@@ -100,5 +100,5 @@ bool offline_user_alter(const struct cli *cli, const struct offline_user *user)
     else if (status != PST_OK)
         cli_complain(cli, "%s: %.*s", user->data, STR_FORMAT(buf_view(&reason)));
     buf_free(&reason);
-    return status == PST_OK && owned && check_outcomes(cli, user, credentials, count);
+    return status == PST_OK && check_outcomes(cli, user, credentials, count);
 }

@@ -22,6 +22,7 @@
 struct promotion {
     const struct cli *cli;
     const char *controllers;
+    struct ownership ownership;
     struct log_dir *dir; /* locked: no daemon can start meanwhile */
     const struct metadata_image *image;
     struct buf bootstrap;
@@ -123,7 +124,7 @@ static bool read_promoted(struct promotion *promotion, const char *directory)
 
 /* ---- doing ---- */
 
-static bool write_promoted(const struct promotion *promotion)
+static bool write_promoted(const struct promotion *promotion, const char *directory)
 {
     enum pst_status status = file_replace(&posix_files, promotion->file, buf_view(&promotion->bootstrap));
 
@@ -131,7 +132,8 @@ static bool write_promoted(const struct promotion *promotion)
         cli_complain(promotion->cli, "%s: %s", promotion->file, pst_status_text(status));
         return false;
     }
-    if (rename(promotion->log, promotion->kept) == 0) {
+    if (ownership_move_to_parent(&promotion->ownership, directory, METADATA_DIR_NAME,
+                                 strrchr(promotion->kept, '/') + 1)) {
         if (mkdir(promotion->log, MODE_DIR) == 0) /* without it a start alone would begin with nothing */
             incarnation_forget(&posix_files, promotion->log);
         return true;
@@ -192,15 +194,17 @@ static void tell_json(const struct promotion *promotion, bool dry_run)
 int promote_directory(const struct cli *cli, const char *directory, const char *controllers, bool dry_run)
 {
     struct promotion promotion = {.cli = cli, .controllers = controllers};
-    char *path = realpath(directory, NULL);
+    char *path;
     int code = CLI_FAILED;
-    struct stat owner = {0};
 
+    if (!ownership_begin(cli, directory, &promotion.ownership))
+        return CLI_FAILED;
+    path = realpath(directory, NULL);
     if (path == NULL) {
         cli_complain(cli, "%s: %s", directory, strerror(errno));
+        ownership_end(&promotion.ownership);
         return CLI_FAILED;
     }
-    ownership_find(path, &owner);
     umask(umask(0) | 027); /* the bootstrap file holds the SCRAM credentials */
     buf_init(&promotion.bootstrap, BOOTSTRAP_BYTES_MAX);
     promotion.log = join_text(path, "/" METADATA_DIR_NAME);
@@ -208,7 +212,7 @@ int promote_directory(const struct cli *cli, const char *directory, const char *
     promotion.file = join_text(path, "/" BOOTSTRAP_FILE);
     if (promotion.log != NULL && promotion.kept != NULL && promotion.file != NULL && may_promote(cli, path) &&
         open_promoted(&promotion, path) && read_promoted(&promotion, path) &&
-        (dry_run || write_promoted(&promotion))) {
+        (dry_run || write_promoted(&promotion, path))) {
         if (cli->json)
             tell_json(&promotion, dry_run);
         else if (!cli->quiet)
@@ -217,8 +221,7 @@ int promote_directory(const struct cli *cli, const char *directory, const char *
     }
     metadata_release(promotion.image);
     log_dir_close(promotion.dir);
-    if (has_file(path, META_PROPERTIES_FILE) && !ownership_restore(cli, path, &owner))
-        code = CLI_FAILED;
+    ownership_end(&promotion.ownership);
     buf_free(&promotion.bootstrap);
     free(promotion.log);
     free(promotion.kept);

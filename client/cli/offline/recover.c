@@ -5,6 +5,7 @@
  * lands in the scratch directory.  So this says what a start does. */
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
+#include "client/cli/core/ownership.h"
 #include "client/cli/core/print.h"
 
 #include "broker/log/files/checkpoint.h"
@@ -56,6 +57,7 @@ static struct notes notes;
 struct recover {
     struct cli cli;
     bool dry_run;
+    struct ownership ownership;
     char *scratch;
     struct workers *workers;
     const char *directory;
@@ -582,6 +584,10 @@ static int run_recover(struct recover *recover)
                          "a start of penstockd recovers by itself; --dry-run says what it would do");
     if (recover->cli.argc == 0)
         return cli_usage(&recover->cli, "expected a data directory");
+    /* All directories of a broker have the same owner. */
+    for (int i = 0; i < recover->cli.argc && !recover->ownership.switched; i++)
+        if (!ownership_begin(&recover->cli, recover->cli.argv[i], &recover->ownership))
+            return CLI_FAILED;
     if (!make_scratch(recover))
         return CLI_FAILED;
     logger_set_level_of(0, LOGGER_ERROR - 1); /* what it would say is in the notes */
@@ -613,6 +619,7 @@ int cli_recover(int argc, char **argv)
     if (recover.scratch != NULL)
         remove_tree(recover.scratch);
     free(recover.scratch);
+    ownership_end(&recover.ownership);
     cli_end(&recover.cli);
     return code;
 }
