@@ -308,21 +308,25 @@ static bool make_authority(struct certs *certs)
 
 static bool find_authority(struct certs *certs)
 {
-    char certificate[PATH_MAX], key[PATH_MAX];
+    FILE *certificate, *key;
+    bool loaded;
 
     if (!out_dir_has(&certs->dir, "ca", ".pem") && !out_dir_has(&certs->dir, "ca-key", ".pem"))
         return make_authority(certs);
-    out_dir_path(&certs->dir, "ca", ".pem", certificate);
-    out_dir_path(&certs->dir, "ca-key", ".pem", key);
-    if (issuer_load(certificate, key, &certs->authority))
-        return true;
-    if (errno != 0)
-        cli_complain(&certs->cli, "%s and %s are the authority that signs: %s", certificate, key,
-                     strerror(errno));
-    else
-        cli_complain(&certs->cli, "%s and %s do not belong together, or are damaged: %s", certificate, key,
-                     issuer_failure());
-    return false;
+    certificate = out_dir_read(&certs->dir, "ca", ".pem");
+    key = certificate == NULL ? NULL : out_dir_read(&certs->dir, "ca-key", ".pem");
+    loaded = key != NULL && issuer_load(certificate, key, &certs->authority);
+    if (key == NULL)
+        cli_complain(&certs->cli, "%s/%s is needed to sign certificates: %s", certs->dir.path,
+                     certificate == NULL ? "ca.pem" : "ca-key.pem", strerror(errno));
+    else if (!loaded)
+        cli_complain(&certs->cli, "%s: ca.pem and ca-key.pem do not belong together, or are damaged: %s",
+                     certs->dir.path, issuer_failure());
+    if (key != NULL)
+        fclose(key);
+    if (certificate != NULL)
+        fclose(certificate);
+    return loaded;
 }
 
 static bool make_identity(struct certs *certs, enum identity_use use, const char *name)
@@ -447,11 +451,12 @@ static void put_own_hosts(const struct certs *certs, struct buf *to)
  * is there. The first time it is this machine. */
 static void find_hosts(struct certs *certs)
 {
-    char path[PATH_MAX];
+    FILE *file = out_dir_read(&certs->dir, certs->broker != NULL ? certs->broker : "broker", ".pem");
 
-    out_dir_path(&certs->dir, certs->broker != NULL ? certs->broker : "broker", ".pem", path);
-    if (!issuer_read_hosts(path, &certs->known_hosts))
+    if (file == NULL || !issuer_read_hosts(file, &certs->known_hosts))
         put_own_hosts(certs, &certs->known_hosts);
+    if (file != NULL)
+        fclose(file);
     buf_put_u8(&certs->known_hosts, 0);
     certs->hosts = (const char *)certs->known_hosts.at;
 }
@@ -498,12 +503,13 @@ static const struct cli_syntax syntax = {
 
 int cli_certs(int argc, char **argv)
 {
-    struct certs certs = {.days = 730, .port = PORT};
+    struct certs certs = {.days = 730, .port = PORT, .dir.fd = -1};
     int code = cli_read(&certs.cli, &syntax, argc, argv, &certs);
 
     buf_init(&certs.known_hosts, PEM_BYTES_MAX);
     if (code == CLI_OK)
         code = run_certs(&certs);
+    out_dir_close(&certs.dir);
     identity_free(&certs.authority);
     buf_free(&certs.known_hosts);
     cli_end(&certs.cli);

@@ -214,7 +214,7 @@ static bool copy_trusted_cas(const struct out_dir *dir, bool *ret_copied)
 }
 
 /* The files name the CA by a relative path, because they are meant for another machine. */
-static bool add_with_client_files(const struct users *users, const char *name)
+static bool add_in_out_dir(const struct users *users, const char *name, const struct out_dir *dir)
 {
     const char *protocol = pst_config_get(users->cli.config, "security.protocol");
     char password[PASSWORD_GENERATED_LENGTH + 1];
@@ -224,26 +224,33 @@ static bool add_with_client_files(const struct users *users, const char *name)
         .tls = strstr(protocol, "SSL") != NULL,
         .mechanism = pst_scram_name(users->mechanism != 0 ? users->mechanism : PST_SCRAM_SHA_512),
         .password = password};
-    struct out_dir dir;
     bool has_ca = false, done;
 
-    if (!out_dir_open(&dir, &users->cli, users->client_files, true))
-        return false;
-    if (out_dir_has(&dir, "ca-key", ".pem")) {
-        cli_complain(&users->cli, "%s holds the CA's key; name a directory that you can hand to %s", dir.path,
-                     name);
+    if (out_dir_has(dir, "ca-key", ".pem")) {
+        cli_complain(&users->cli, "%s holds the CA's key; name a directory that you can hand to %s",
+                     dir->path, name);
         return false;
     }
-    if (files.tls && !copy_trusted_cas(&dir, &has_ca))
+    if (files.tls && !copy_trusted_cas(dir, &has_ca))
         return false;
     files.ca_path = has_ca ? "ca.pem" : NULL;
     password_generate(password);
     done = alter_user(users, name, password, meant_mechanisms(users));
-    if (done && !client_files_write(&dir, &files)) {
+    if (done && !client_files_write(dir, &files)) {
         cli_complain(&users->cli, "the new password of %s could not be saved; run the command again", name);
         done = false;
     }
     explicit_bzero(password, sizeof password);
+    return done;
+}
+
+static bool add_with_client_files(const struct users *users, const char *name)
+{
+    struct out_dir dir;
+    bool done =
+        out_dir_open(&dir, &users->cli, users->client_files, true) && add_in_out_dir(users, name, &dir);
+
+    out_dir_close(&dir);
     return done;
 }
 

@@ -3,7 +3,6 @@
 #include "common/str.h"
 
 #include <arpa/inet.h>
-#include <errno.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
@@ -132,23 +131,13 @@ bool issuer_issue(const struct identity_wish *wish, const struct identity *signe
     return true;
 }
 
-bool issuer_load(const char *certificate_path, const char *key_path, struct identity *ret)
+bool issuer_load(FILE *certificate, FILE *key, struct identity *ret)
 {
-    FILE *certificate = fopen(certificate_path, "re");
-    FILE *key = certificate == NULL ? NULL : fopen(key_path, "re");
-    struct identity read = {0};
-    bool loaded = false;
+    struct identity read = {.certificate = PEM_read_X509(certificate, NULL, NULL, NULL),
+                            .key = PEM_read_PrivateKey(key, NULL, NULL, NULL)};
+    bool loaded = read.certificate != NULL && read.key != NULL &&
+                  X509_check_private_key(read.certificate, read.key) == 1;
 
-    if (key != NULL) {
-        read.certificate = PEM_read_X509(certificate, NULL, NULL, NULL);
-        read.key = PEM_read_PrivateKey(key, NULL, NULL, NULL);
-        loaded = read.certificate != NULL && read.key != NULL &&
-                 X509_check_private_key(read.certificate, read.key) == 1;
-        fclose(key);
-        errno = 0;
-    }
-    if (certificate != NULL)
-        fclose(certificate);
     if (loaded)
         *ret = read;
     else
@@ -172,10 +161,9 @@ static void append_host(const GENERAL_NAME *name, struct buf *to)
         buf_append_text(to, address);
 }
 
-bool issuer_read_hosts(const char *path, struct buf *to)
+bool issuer_read_hosts(FILE *file, struct buf *to)
 {
-    FILE *file = fopen(path, "re");
-    X509 *certificate = file == NULL ? NULL : PEM_read_X509(file, NULL, NULL, NULL);
+    X509 *certificate = PEM_read_X509(file, NULL, NULL, NULL);
     GENERAL_NAMES *names =
         certificate == NULL ? NULL : X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
 
@@ -183,8 +171,6 @@ bool issuer_read_hosts(const char *path, struct buf *to)
         append_host(sk_GENERAL_NAME_value(names, i), to);
     GENERAL_NAMES_free(names);
     X509_free(certificate);
-    if (file != NULL)
-        fclose(file);
     return to->length > 0;
 }
 

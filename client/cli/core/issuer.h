@@ -9,6 +9,7 @@
 
 #include <openssl/x509.h>
 #include <stdbool.h>
+#include <stdio.h>
 
 struct identity {
     EVP_PKEY *key;
@@ -30,11 +31,11 @@ struct identity_wish {
 
 /* An authority signs itself: `signer` is NULL. */
 bool issuer_issue(const struct identity_wish *wish, const struct identity *signer, struct identity *ret);
-/* From files that issuer_write_... has made.  errno is 0 where it was not the file system that failed. */
-bool issuer_load(const char *certificate_path, const char *key_path, struct identity *ret);
+/* From files that issuer_write_... has made. */
+bool issuer_load(FILE *certificate, FILE *key, struct identity *ret);
 /* Appends the names and addresses that the first certificate of the file is for, separated by commas.  False:
- * there is no such file, or it has none. */
-bool issuer_read_hosts(const char *path, struct buf *to);
+ * it has none. */
+bool issuer_read_hosts(FILE *file, struct buf *to);
 void identity_free(struct identity *identity);
 
 /* Appends PEM.  Java reads this form of a key. */

@@ -30,13 +30,32 @@ static bool create_out_dir(const struct cli *cli, const char *path)
 
 bool out_dir_open(struct out_dir *dir, const struct cli *cli, const char *path, bool replace)
 {
-    *dir = (struct out_dir){.cli = cli, .replace = replace};
-    if ((access(path, F_OK) != 0 && !create_out_dir(cli, path)) || !ownership_find(cli, path, &dir->info))
+    bool exists;
+
+    *dir = (struct out_dir){.cli = cli, .fd = -1, .replace = replace};
+    if (access(path, F_OK) != 0 && !create_out_dir(cli, path))
         return false;
-    if (realpath(path, dir->path) != NULL)
+    dir->fd = ownership_open(cli, path, &dir->info, &exists);
+    if (dir->fd < 0)
+        return false;
+    errno = exists ? ENOTDIR : ENOENT;
+    if (exists && S_ISDIR(dir->info.st_mode) && realpath(path, dir->path) != NULL)
         return true;
     cli_complain(cli, "%s: %s", path, strerror(errno));
+    out_dir_close(dir);
     return false;
+}
+
+void out_dir_close(struct out_dir *dir)
+{
+    if (dir->fd >= 0)
+        close(dir->fd);
+    dir->fd = -1;
+}
+
+bool out_dir_is_foreign(const struct out_dir *dir)
+{
+    return geteuid() == 0 && dir->info.st_uid != 0;
 }
 
 bool out_dir_is_for_service(const struct out_dir *dir)
@@ -62,10 +81,24 @@ void out_dir_path(const struct out_dir *dir, const char *name, const char *suffi
 
 bool out_dir_has(const struct out_dir *dir, const char *name, const char *suffix)
 {
-    char path[PATH_MAX];
+    char file[NAME_MAX + 1];
 
-    out_dir_path(dir, name, suffix, path);
-    return access(path, F_OK) == 0;
+    snprintf(file, sizeof file, "%s%s", name, suffix);
+    return faccessat(dir->fd, file, F_OK, 0) == 0;
+}
+
+FILE *out_dir_read(const struct out_dir *dir, const char *name, const char *suffix)
+{
+    char file[NAME_MAX + 1];
+    FILE *stream;
+    int fd;
+
+    snprintf(file, sizeof file, "%s%s", name, suffix);
+    fd = openat(dir->fd, file, O_RDONLY | O_CLOEXEC | (out_dir_is_foreign(dir) ? O_NOFOLLOW : 0));
+    stream = fd < 0 ? NULL : fdopen(fd, "r");
+    if (fd >= 0 && stream == NULL)
+        close(fd);
+    return stream;
 }
 
 static bool write_content(int fd, const struct buf *content)
@@ -86,12 +119,12 @@ static bool write_content(int fd, const struct buf *content)
     return fsync(fd) == 0;
 }
 
-static bool set_access(const struct out_dir *dir, int fd, const char *path, mode_t mode,
+static bool set_access(const struct out_dir *dir, int fd, const char *file, mode_t mode,
                        const struct stat *owner)
 {
     struct stat old;
 
-    if (lstat(path, &old) == 0 && S_ISREG(old.st_mode)) {
+    if (fstatat(dir->fd, file, &old, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(old.st_mode)) {
         /* An ordinary user cannot keep every group.  The old mode is then not safe either. */
         if (fchown(fd, old.st_uid, old.st_gid) == 0)
             mode = old.st_mode & (mode | S_IRGRP);
@@ -108,21 +141,22 @@ static bool set_access(const struct out_dir *dir, int fd, const char *path, mode
 bool out_dir_write(const struct out_dir *dir, const char *name, const char *suffix, mode_t mode,
                    const struct stat *owner, const struct buf *content)
 {
-    char path[PATH_MAX], fresh[PATH_MAX + 4];
+    char file[NAME_MAX + 1], fresh[NAME_MAX + 5];
     bool done;
     int fd;
 
-    out_dir_path(dir, name, suffix, path);
-    snprintf(fresh, sizeof fresh, "%s.new", path);
-    unlink(fresh);
-    fd = open(fresh, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    done = fd >= 0 && set_access(dir, fd, path, mode, owner) && write_content(fd, content) &&
-           (dir->replace ? rename(fresh, path) : link(fresh, path)) == 0;
+    snprintf(file, sizeof file, "%s%s", name, suffix);
+    snprintf(fresh, sizeof fresh, "%s.new", file);
+    unlinkat(dir->fd, fresh, 0);
+    fd = openat(dir->fd, fresh, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    done = fd >= 0 && set_access(dir, fd, file, mode, owner) && write_content(fd, content) &&
+           (dir->replace ? renameat(dir->fd, fresh, dir->fd, file)
+                         : linkat(dir->fd, fresh, dir->fd, file, 0)) == 0;
     if (!done)
-        cli_complain(dir->cli, "%s: %s", path, strerror(errno));
+        cli_complain(dir->cli, "%s/%s: %s", dir->path, file, strerror(errno));
     if (fd >= 0) {
         close(fd);
-        unlink(fresh);
+        unlinkat(dir->fd, fresh, 0);
     }
     return done;
 }
