@@ -3,13 +3,13 @@
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 
+#include "client/cli/core/broker_file.h"
 #include "client/cli/core/client_files.h"
 #include "client/cli/core/issuer.h"
 #include "client/cli/core/ownership.h"
 #include "client/cli/core/password.h"
 #include "client/cli/offline/offline_user.h"
 #include "common/auth/scram.h"
-#include "common/os/file_ops.h"
 #include "common/str.h"
 
 #include <arpa/inet.h>
@@ -62,7 +62,8 @@ struct certs {
     const char *data;         /* --data; NULL: DATA in the directory, if there is a user */
     char data_path[PATH_MAX]; /* absolute; "": the settings name none */
     struct stat data_owner;   /* of --data; all zero without the flag */
-    bool keeps_settings;      /* only the certificate of a broker with logins is renewed */
+    struct broker_file old;   /* the settings from an earlier run */
+    bool host_given, port_given;
     int64_t days;
     int64_t port;
     bool replace;
@@ -130,13 +131,14 @@ static const struct cli_flag flags[] = {
     {0, "user", "NAME", CLI_CALL(take_user_name), NULL, "require a login, and create this first user"},
     {'d', "data", "DIRECTORY", CLI_TEXT(struct certs, data), NULL,
      "the broker's data directory, new or existing; the broker must be stopped for --user (default with "
-     "--user: data, beside the certificates)"},
+     "--user: the existing log.dirs, else data, beside the certificates)"},
     {0, "port", "N", CLI_NUMBER(struct certs, port, 1, 65535), NULL,
-     "the port in the settings (default: 9093)"},
+     "the port in the settings (default: the existing one, else 9093)"},
     {0, "days", "N", CLI_NUMBER(struct certs, days, 1, AUTHORITY_DAYS), NULL,
      "validity in days (default: 730; the CA is valid for 10 years)"},
     {0, "replace", NULL, CLI_SWITCH(struct certs, replace), NULL,
-     "replace existing files; a running broker reloads its certificate"},
+     "replace existing certificates, and keep the broker's settings unless a flag changes them; a running "
+     "broker reloads its certificate"},
 };
 
 /* ---- files ---- */
@@ -171,7 +173,10 @@ static void format_broker_address(const struct certs *certs, char address[ADDRES
     struct str list = str_of(certs->hosts), host = list;
     bool bare = !str_next_item(&list, &host) || memchr(host.at, ':', host.length) == NULL;
 
-    snprintf(address, ADDRESS_BYTES, bare ? "%.*s:%d" : "[%.*s]:%d", STR_FORMAT(host), (int)certs->port);
+    if (!certs->host_given && certs->old.host[0] != '\0')
+        snprintf(address, ADDRESS_BYTES, "%s:%d", certs->old.host, (int)certs->port);
+    else
+        snprintf(address, ADDRESS_BYTES, bare ? "%.*s:%d" : "[%.*s]:%d", STR_FORMAT(host), (int)certs->port);
 }
 
 static void write_login_settings(const struct certs *certs, struct buf *to)
@@ -188,7 +193,7 @@ static void write_login_settings(const struct certs *certs, struct buf *to)
 
 static void write_broker_settings(const struct certs *certs, const char *name, struct buf *to)
 {
-    const char *protocol = certs->user != NULL ? "SASL_SSL" : "SSL";
+    const char *protocol = certs->user != NULL || certs->old.has_sasl ? "SASL_SSL" : "SSL";
     char address[ADDRESS_BYTES];
 
     format_broker_address(certs, address);
@@ -230,22 +235,56 @@ static bool write_client_settings(const struct certs *certs, const char *name, c
     return client_files_write(&certs->dir, &files);
 }
 
+/* Appends the keys that the flags change in an existing file, each after a comma. */
+static void list_changed_keys(const struct certs *certs, struct buf *to)
+{
+    bool adds_sasl = certs->user != NULL && !certs->old.has_sasl;
+
+    if (certs->data_path[0] != '\0' && (certs->data != NULL || certs->old.log_dirs[0] == '\0'))
+        buf_append_text(to, ",log.dirs");
+    if (certs->user != NULL)
+        buf_append_text(to, ",super.users");
+    if (adds_sasl)
+        buf_append_text(to,
+                        ",security.inter.broker.protocol,sasl.enabled.mechanisms,authorizer.class.name"
+                        ",sasl.mechanism.inter.broker.protocol,ssl.client.auth,ssl.principal.mapping.rules");
+    if (adds_sasl || (certs->port_given && !certs->old.has_custom_listeners))
+        buf_append_text(to, ",listeners,advertised.listeners");
+    else if (certs->host_given && !certs->old.has_custom_listeners)
+        buf_append_text(to, ",advertised.listeners");
+}
+
+static bool save_broker_settings(const struct certs *certs, const char *name)
+{
+    struct buf fresh, keys, merged;
+    bool is_new = certs->old.text.length == 0, done = true;
+
+    buf_init(&fresh, PEM_BYTES_MAX);
+    buf_init(&keys, PEM_BYTES_MAX);
+    buf_init(&merged, certs->old.text.length + PEM_BYTES_MAX);
+    write_broker_settings(certs, name, &fresh);
+    list_changed_keys(certs, &keys);
+    broker_file_merge(&certs->old, buf_view(&fresh), buf_view(&keys), &merged);
+    if (fresh.status != PST_OK || keys.status != PST_OK)
+        merged.status = PST_NOMEM;
+    if (is_new || keys.length > 0 || merged.status != PST_OK)
+        done = out_dir_write(&certs->dir, name, ".properties", 0644, NULL, is_new ? &fresh : &merged);
+    buf_free(&fresh);
+    buf_free(&keys);
+    buf_free(&merged);
+    return done;
+}
+
 /* The broker's user must be able to read the key: through the group of /etc/penstock, or as the owner of
  * --data. */
 static bool write_broker_files(const struct certs *certs, const char *name, const struct buf *pem)
 {
     bool by_group = out_dir_is_for_service(&certs->dir);
     bool by_owner = !by_group && certs->data_owner.st_uid != 0;
-    struct buf settings;
-    bool done;
 
-    buf_init(&settings, PEM_BYTES_MAX);
-    write_broker_settings(certs, name, &settings);
-    done = out_dir_write(&certs->dir, name, ".pem", by_group ? 0640 : 0600,
+    return out_dir_write(&certs->dir, name, ".pem", by_group ? 0640 : 0600,
                          by_owner ? &certs->data_owner : NULL, pem) &&
-           (certs->keeps_settings || out_dir_write(&certs->dir, name, ".properties", 0644, NULL, &settings));
-    buf_free(&settings);
-    return done;
+           save_broker_settings(certs, name);
 }
 
 /* ---- making ---- */
@@ -382,11 +421,53 @@ static bool make_user(const struct certs *certs)
 
 /* ---- */
 
+/* Reads the settings of an earlier run, which stay in effect unless a flag changes them. */
+static bool adopt_old_settings(struct certs *certs)
+{
+    const struct broker_file *old = &certs->old;
+
+    if (!broker_file_read(&certs->dir, certs->broker != NULL ? certs->broker : "broker", &certs->old))
+        return false;
+    certs->host_given = certs->hosts != NULL;
+    certs->port_given = certs->port != 0;
+    if (!certs->port_given)
+        certs->port = old->port != 0 ? old->port : PORT;
+    if (certs->broker != NULL && old->has_custom_listeners && (certs->host_given || certs->port_given) &&
+        (certs->user == NULL || old->has_sasl) && !certs->cli.quiet)
+        cli_complain(&certs->cli,
+                     "%s.properties has custom listeners; update listeners and advertised.listeners yourself",
+                     certs->broker);
+    return true;
+}
+
+/* Without --data, the user is created in the existing log.dirs.  Root does not let the owner of the settings
+ * choose another user's data. */
+static bool adopt_old_data(struct certs *certs)
+{
+    const char *log_dirs = certs->old.log_dirs;
+    struct stat owner;
+
+    if (!ownership_find(&certs->cli, log_dirs, &owner))
+        return false;
+    if (log_dirs[0] != '/' || strchr(log_dirs, ',') != NULL ||
+        (out_dir_is_foreign(&certs->dir) && owner.st_uid != certs->dir.info.st_uid)) {
+        cli_complain(&certs->cli,
+                     "%s.properties has log.dirs=%s; use --data to name the directory that holds "
+                     "the metadata",
+                     certs->broker, log_dirs);
+        return false;
+    }
+    memcpy(certs->data_path, log_dirs, sizeof certs->data_path);
+    return true;
+}
+
 /* The settings need an absolute path. */
 static bool find_data(struct certs *certs)
 {
     char current[PATH_MAX] = "";
 
+    if (certs->data == NULL && certs->user != NULL && certs->old.log_dirs[0] != '\0')
+        return adopt_old_data(certs);
     if (certs->data == NULL && certs->user != NULL) {
         out_dir_path(&certs->dir, DATA, "", certs->data_path);
         if (out_dir_is_for_service(&certs->dir) && !certs->cli.quiet)
@@ -406,21 +487,6 @@ static bool find_data(struct certs *certs)
         return true;
     cli_complain(&certs->cli, "--data %s: %s", certs->data, strerror(errno));
     return false;
-}
-
-/* Renewing a certificate must not replace settings that have logins and ACLs by settings that have none. */
-static bool has_login_settings(const struct certs *certs, const char *broker)
-{
-    char path[PATH_MAX], *text;
-    size_t length;
-    bool found;
-
-    out_dir_path(&certs->dir, broker, ".properties", path);
-    if (file_read_all(path, PEM_BYTES_MAX, &text, &length) != PST_OK)
-        return false;
-    found = memmem(text, length, "SASL_SSL", strlen("SASL_SSL")) != NULL;
-    free(text);
-    return found;
 }
 
 /* The first name is advertised: the full name if this machine has one that resolves, else localhost. */
@@ -476,18 +542,12 @@ static int run_certs(struct certs *certs)
     if (certs->broker != NULL && ((certs->client != NULL && strcmp(certs->broker, certs->client) == 0) ||
                                   (certs->user != NULL && strcmp(certs->broker, certs->user) == 0)))
         return cli_usage(&certs->cli, "broker and client need two names");
-    if (!out_dir_open(&certs->dir, &certs->cli, certs->cli.argv[0], certs->replace) || !find_data(certs) ||
+    if (!out_dir_open(&certs->dir, &certs->cli, certs->cli.argv[0], certs->replace) ||
         !has_place(certs, certs->broker, "--broker") || !has_place(certs, certs->client, "--client") ||
-        !has_place(certs, certs->user, "--user"))
+        !has_place(certs, certs->user, "--user") || !adopt_old_settings(certs) || !find_data(certs))
         return CLI_FAILED;
-    certs->keeps_settings =
-        certs->broker != NULL && certs->user == NULL && has_login_settings(certs, certs->broker);
-    if (certs->keeps_settings && default_names)
+    if (certs->old.has_sasl && default_names)
         certs->client = NULL;
-    if (certs->keeps_settings && certs->hosts != NULL && !certs->cli.quiet)
-        cli_complain(&certs->cli,
-                     "%s.properties is unchanged; if the first host is new, update advertised.listeners",
-                     certs->broker);
     if (certs->hosts == NULL)
         find_hosts(certs);
     if (certs->known_hosts.status != PST_OK || !find_authority(certs) ||
@@ -503,12 +563,13 @@ static const struct cli_syntax syntax = {
 
 int cli_certs(int argc, char **argv)
 {
-    struct certs certs = {.days = 730, .port = PORT, .dir.fd = -1};
+    struct certs certs = {.days = 730, .dir.fd = -1};
     int code = cli_read(&certs.cli, &syntax, argc, argv, &certs);
 
     buf_init(&certs.known_hosts, PEM_BYTES_MAX);
     if (code == CLI_OK)
         code = run_certs(&certs);
+    buf_free(&certs.old.text);
     out_dir_close(&certs.dir);
     identity_free(&certs.authority);
     buf_free(&certs.known_hosts);
