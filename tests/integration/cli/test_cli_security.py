@@ -26,7 +26,7 @@ def write(name, text):
     return path
 
 
-ROOT = write("root.properties", """bootstrap.servers=127.0.0.1:%d
+ADMIN = write("root.properties", """bootstrap.servers=127.0.0.1:%d
 security.protocol=SASL_SSL
 sasl.mechanism=PLAIN
 sasl.username=root
@@ -55,14 +55,14 @@ def objects(*arguments, **options):
 # ---- -F ----
 
 def settings_come_from_a_file():
-    penstock("topics", "create", "orders", "-F", ROOT, "-q")
-    assert penstock("topics", "list", "-q", "--command-config=" + ROOT) == penstock("du", "--config", ROOT).split()[-1] + "\n" == "orders\n"
-    penstock("produce", "-t", "orders", "-F" + ROOT, data="1\n")
-    assert penstock("consume", "orders", "-o", "beginning", "-e", "-F", ROOT) == "1\n"
+    penstock("topics", "create", "orders", "-F", ADMIN, "-q")
+    assert penstock("topics", "list", "-q", "--command-config=" + ADMIN) == penstock("du", "--config", ADMIN).split()[-1] + "\n" == "orders\n"
+    penstock("produce", "-t", "orders", "-F" + ADMIN, data="1\n")
+    assert penstock("consume", "orders", "-o", "beginning", "-e", "-F", ADMIN) == "1\n"
 
 
 def a_sloppy_file_reads_like_a_clean_one():
-    with open(ROOT) as f:
+    with open(ADMIN) as f:
         lines = f.read().splitlines()
     sloppy = "\ufeff! written by hand\r\n\r\n" + "".join("  %s \\\r\n     %s \t\r\n" % tuple((line.split("=")[0] + " :", line.split("=", 1)[1]))
                                                          for line in lines)
@@ -78,7 +78,7 @@ def the_line_counts_more_than_the_file():
     for words in (["-F", wrong, "-b", address, "-X", "sasl.password=root \"secret"],
                   ["-b", address, "-X", "sasl.password=root \"secret", "-F", wrong]):
         assert penstock("topics", "list", "-q", *words, *rest) == "orders\n"
-    assert penstock("topics", "list", "-q", "-F", ROOT, environment={"PENSTOCK_BROKER": "127.0.0.1:1"}) == "orders\n"
+    assert penstock("topics", "list", "-q", "-F", ADMIN, environment={"PENSTOCK_BROKER": "127.0.0.1:1"}) == "orders\n"
 
 
 def a_bad_file_is_named_with_its_line():
@@ -87,9 +87,9 @@ def a_bad_file_is_named_with_its_line():
         path = os.path.join(TMP, name) if text is None else write(name, text)
         assert why in penstock("topics", "list", "-F", path, status=2), name
     assert "needs a value" in penstock("topics", "list", "-F", status=2)
-    assert "no meaning" in penstock("dump", "-F", ROOT, status=2)
+    assert "no meaning" in penstock("dump", "-F", ADMIN, status=2)
     assert "hunter2" not in penstock("topics", "list", "-X", "sasl.pasword=hunter2", status=2)
-    strange = write("strange", open(ROOT).read() + "securty.protocol=SSL\n")
+    strange = write("strange", open(ADMIN).read() + "securty.protocol=SSL\n")
     result = subprocess.run([PROGRAM, "topics", "list", "-F", strange], capture_output=True, text=True, timeout=SECONDS)
     assert result.returncode == 0 and "strange:7:" in result.stderr and "security.protocol" in result.stderr, result
     assert penstock("topics", "list", "-F", strange, "-q") == "orders\n"
@@ -100,7 +100,7 @@ def a_bad_file_is_named_with_its_line():
 
 def settings_of(user, password, mechanism="SCRAM-SHA-512"):
     """What a user has who got a password."""
-    with open(ROOT) as f:
+    with open(ADMIN) as f:
         lines = [line for line in f.read().splitlines() if not line.startswith("sasl.")]
     return write(user + ".properties", "\n".join(lines + ["sasl.mechanism=" + mechanism, "sasl.username=" + user,
                                                           "sasl.password=" + password]))
@@ -114,26 +114,26 @@ def logs_in(user, password, mechanism="SCRAM-SHA-512"):
 
 
 def a_user_is_added_changed_and_deleted():
-    assert penstock("users", "add", "alice", "-F", ROOT, data="first = one\nmore\n") == "created alice\n"
+    assert penstock("users", "add", "alice", "-F", ADMIN, data="first = one\nmore\n") == "created alice\n"
     assert logs_in("alice", "first = one") and logs_in("alice", "first = one", "SCRAM-SHA-256")
     path = write("password", "second\r\n")
-    assert objects("users", "add", "alice", "-F", ROOT, "--password-file", path, "-i", "5000") == [{"user": "alice", "outcome": "changed"}]
+    assert objects("users", "add", "alice", "-F", ADMIN, "--password-file", path, "-i", "5000") == [{"user": "alice", "outcome": "changed"}]
     assert not logs_in("alice", "first = one") and not logs_in("alice", "first = one", "SCRAM-SHA-256") and logs_in("alice", "second")
-    penstock("users", "add", "bob", "-F", ROOT, "-m", "scram-sha-256".upper(), environment={"PENSTOCK_PASSWORD": "third"})
+    penstock("users", "add", "bob", "-F", ADMIN, "-m", "scram-sha-256".upper(), environment={"PENSTOCK_PASSWORD": "third"})
     assert logs_in("bob", "third", "SCRAM-SHA-256") and not logs_in("bob", "third")
-    assert objects("users", "list", "-F", ROOT) == [
+    assert objects("users", "list", "-F", ADMIN) == [
         {"user": "alice", "mechanisms": [{"mechanism": "SCRAM-SHA-256", "iterations": 5000}, {"mechanism": "SCRAM-SHA-512", "iterations": 5000}]},
         {"user": "bob", "mechanisms": [{"mechanism": "SCRAM-SHA-256", "iterations": 4096}]}]
-    assert penstock("users", "list", "-q", "-F", ROOT) == "alice\nbob\n"
-    assert penstock("users", "delete", "alice", "bob", "-F", ROOT) == "deleted alice\ndeleted bob\n"
-    assert not logs_in("alice", "second") and penstock("users", "list", "-F", ROOT) == ""
-    assert "no such user" in penstock("users", "delete", "alice", "-F", ROOT, status=1)
+    assert penstock("users", "list", "-q", "-F", ADMIN) == "alice\nbob\n"
+    assert penstock("users", "delete", "alice", "bob", "-F", ADMIN) == "deleted alice\ndeleted bob\n"
+    assert not logs_in("alice", "second") and penstock("users", "list", "-F", ADMIN) == ""
+    assert "no such user" in penstock("users", "delete", "alice", "-F", ADMIN, status=1)
 
 
 def a_terminal_asks_twice_and_shows_nothing():
     def answer(*lines):
         terminal, other = pty.openpty()
-        process = subprocess.Popen([PROGRAM, "users", "add", "carol", "-F", ROOT], stdin=other, stdout=other, stderr=other)
+        process = subprocess.Popen([PROGRAM, "users", "add", "carol", "-F", ADMIN], stdin=other, stdout=other, stderr=other)
         seen = ""
         for question, line in lines:
             while not seen.endswith(question):
@@ -164,10 +164,10 @@ def a_terminal_asks_twice_and_shows_nothing():
 
 def what_could_never_log_in_is_refused():
     for name, why in (("User:alice", "alice alone"), ("*", "no name"), ("", "no name"), ("\u00e4", "ASCII")):
-        assert why in penstock("users", "add", name, "-F", ROOT, data="x", status=2), name
+        assert why in penstock("users", "add", name, "-F", ADMIN, data="x", status=2), name
     for data, why in (("", "no password"), ("\n", "empty"), (" x\n", "blank"), ("x ", "blank")):
-        assert why in penstock("users", "add", "dave", "-F", ROOT, data=data, status=1), data
-    assert "missing" in penstock("users", "add", "dave", "-F", ROOT, "--password-file", "missing", status=1)
+        assert why in penstock("users", "add", "dave", "-F", ADMIN, data=data, status=1), data
+    assert "missing" in penstock("users", "add", "dave", "-F", ADMIN, "--password-file", "missing", status=1)
     assert "SCRAM-SHA-256 or" in penstock("users", "add", "dave", "-m", "PLAIN", status=2)
     assert "4096" in penstock("users", "add", "dave", "-i", "100", status=2)
     assert "did you mean add" in penstock("users", "create", "dave", status=2)
@@ -199,39 +199,39 @@ def a_data_directory_gets_users_before_its_first_start():
 # ---- permissions ----
 
 def who_is_allowed_may_and_others_may_not():
-    penstock("users", "add", "alice", "-F", ROOT, data="secret")
+    penstock("users", "add", "alice", "-F", ADMIN, data="secret")
     alice = settings_of("alice", "secret")
     read = ["consume", "orders", "-o", "beginning", "-e", "-F", alice]
     penstock(*read, status=1)
-    check = ["acls", "check", "alice", "read", "topic", "orders", "-F", ROOT]
+    check = ["acls", "check", "alice", "read", "topic", "orders", "-F", ADMIN]
     assert penstock(*check, status=1) == "denied: no entry allows it\n"
-    assert penstock("acls", "allow", "alice", "read", "topic", "orders", "-G", "billing", "-F", ROOT) == (
+    assert penstock("acls", "allow", "alice", "read", "topic", "orders", "-G", "billing", "-F", ADMIN) == (
         "created: allow alice read topic orders\ncreated: allow alice read group billing\n")
     assert penstock(*read) == "1\n" and penstock(*check) == "allowed by the entry: allow alice read topic orders\n"
-    penstock("acls", "deny", "*", "read", "topic", "ord", "-P", "-H", "127.0.0.1", "-q", "-F", ROOT)
+    penstock("acls", "deny", "*", "read", "topic", "ord", "-P", "-H", "127.0.0.1", "-q", "-F", ADMIN)
     penstock(*read, status=1)
     assert penstock(*check) and objects(*check, "-H", "127.0.0.1", status=1)[0]["entry"] == {
         "principal": "User:*", "permission": "DENY", "operation": "READ", "resource": "TOPIC", "name": "ord", "pattern": "PREFIXED",
         "host": "127.0.0.1"}
-    assert penstock("acls", "list", "-t", "orders", "-F", ROOT).splitlines() == [
+    assert penstock("acls", "list", "-t", "orders", "-F", ADMIN).splitlines() == [
         "deny '*' read topic ord --prefix --host 127.0.0.1", "allow alice read topic orders"]
-    penstock("acls", "delete", "*", "-F", ROOT)
+    penstock("acls", "delete", "*", "-F", ADMIN)
     assert penstock(*read) == "1\n"
     assert penstock("acls", "list", "-F", alice, status=1).endswith("(CLUSTER_AUTHORIZATION_FAILED)\n")
 
 
 def what_list_prints_can_be_typed_again():
-    penstock("acls", "allow", "User:CN=it's me,O=x", "write,describe-configs", "topic", "a", "b", "-H", "::1,10.0.0.1", "-F", ROOT)
-    penstock("acls", "allow", "Robot:7", "all", "cluster", "-F", ROOT)
-    penstock("acls", "deny", "urn:x", "all", "transactional-id", "*", "-F", ROOT)
-    lines = penstock("acls", "list", "-F", ROOT).splitlines()
+    penstock("acls", "allow", "User:CN=it's me,O=x", "write,describe-configs", "topic", "a", "b", "-H", "::1,10.0.0.1", "-F", ADMIN)
+    penstock("acls", "allow", "Robot:7", "all", "cluster", "-F", ADMIN)
+    penstock("acls", "deny", "urn:x", "all", "transactional-id", "*", "-F", ADMIN)
+    lines = penstock("acls", "list", "-F", ADMIN).splitlines()
     assert len(lines) == 2 + 8 + 2 and "allow Robot:7 all cluster" in lines, lines
     for line in lines:
-        penstock("acls", "delete", *shlex.split(line)[1:], "-F", ROOT)
-    assert penstock("acls", "list", "-F", ROOT) == ""
+        penstock("acls", "delete", *shlex.split(line)[1:], "-F", ADMIN)
+    assert penstock("acls", "list", "-F", ADMIN) == ""
     for line in lines:
-        penstock("acls", *shlex.split(line), "-F", ROOT)
-    assert penstock("acls", "list", "-F", ROOT).splitlines() == lines
+        penstock("acls", *shlex.split(line), "-F", ADMIN)
+    assert penstock("acls", "list", "-F", ADMIN).splitlines() == lines
 
 
 def permissions_without_a_meaning_are_refused():
@@ -240,30 +240,30 @@ def permissions_without_a_meaning_are_refused():
                        (["alice", "read", "topic", "x*"], "--prefix x"), (["alice", "describe", "cluster", "x"], "no name"),
                        (["alice", "read", "topic", "x", "-H", "10.0.0.0/8"], "an address"), (["alice", "read"], "expected"),
                        (["alice", "read", "topic", ""], "empty")):
-        assert why in penstock("acls", "allow", *words, "-F", ROOT, status=2), words
+        assert why in penstock("acls", "allow", *words, "-F", ADMIN, status=2), words
     assert "one operation" in penstock("acls", "check", "alice", "read,write", "topic", "x", status=2)
-    assert "no such entry" in penstock("acls", "delete", "nobody", "-F", ROOT, status=1)
+    assert "no such entry" in penstock("acls", "delete", "nobody", "-F", ADMIN, status=1)
 
 
 # ---- quotas ----
 
 def quotas_are_set_listed_and_deleted():
-    penstock("quotas", "set", "-u", "alice", "producer_byte_rate=1048576", "consumer_byte_rate=2097152", "-F", ROOT)
-    penstock("quotas", "set", "-u", "*", "-c", "app", "request_percentage=0.5", "-F", ROOT)
-    penstock("quotas", "set", "-i", "10.0.0.1", "connection_creation_rate=3", "-q", "-F", ROOT)
-    assert penstock("quotas", "list", "-F", ROOT).splitlines() == [
+    penstock("quotas", "set", "-u", "alice", "producer_byte_rate=1048576", "consumer_byte_rate=2097152", "-F", ADMIN)
+    penstock("quotas", "set", "-u", "*", "-c", "app", "request_percentage=0.5", "-F", ADMIN)
+    penstock("quotas", "set", "-i", "10.0.0.1", "connection_creation_rate=3", "-q", "-F", ADMIN)
+    assert penstock("quotas", "list", "-F", ADMIN).splitlines() == [
         "ip 10.0.0.1  connection_creation_rate=3", "user *, client_id app  request_percentage=0.5",
         "user alice  consumer_byte_rate=2097152 producer_byte_rate=1048576"]
-    assert objects("quotas", "list", "-u", "*", "-F", ROOT) == [
+    assert objects("quotas", "list", "-u", "*", "-F", ADMIN) == [
         {"user": "*", "client_id": "app", "ip": None, "quotas": {"request_percentage": 0.5}}]
-    penstock("quotas", "delete", "-u", "alice", "producer_byte_rate", "-F", ROOT)
-    assert objects("quotas", "list", "-u", "alice", "-F", ROOT)[0]["quotas"] == {"consumer_byte_rate": 2097152}
-    penstock("quotas", "delete", "-u", "alice", "-F", ROOT)
-    assert "no such quota" in penstock("quotas", "delete", "-u", "alice", "-F", ROOT, status=1)
+    penstock("quotas", "delete", "-u", "alice", "producer_byte_rate", "-F", ADMIN)
+    assert objects("quotas", "list", "-u", "alice", "-F", ADMIN)[0]["quotas"] == {"consumer_byte_rate": 2097152}
+    penstock("quotas", "delete", "-u", "alice", "-F", ADMIN)
+    assert "no such quota" in penstock("quotas", "delete", "-u", "alice", "-F", ADMIN, status=1)
     for words, why in ((["-u", "alice", "produce_byte_rate=1"], "mean producer_byte_rate"), (["-u", "alice", "producer_byte_rate=nan"], "above 0"),
                        (["producer_byte_rate=1"], "whose"), (["-u", "a", "-i", "10.0.0.1", "producer_byte_rate=1"], "alone"),
                        (["-u", "", "producer_byte_rate=1"], "empty"), (["-u", "alice", "producer_byte_rate"], "KEY=VALUE")):
-        assert why in penstock("quotas", "set", *words, "-F", ROOT, status=2), words
+        assert why in penstock("quotas", "set", *words, "-F", ADMIN, status=2), words
 
 
 # ---- completion ----
@@ -275,9 +275,9 @@ def bash_completes_users_permissions_and_quotas():
     def complete(*words):
         return subprocess.run(["bash", "-c", script, "bash", path, PROGRAM, *words], capture_output=True, text=True, check=True,
                               env=dict(os.environ, PENSTOCK_BROKER="127.0.0.1:1")).stdout.split()
-    penstock("users", "add", "wilhelmina", "-q", "-F", ROOT, data="x")
-    assert complete("users", "delete", "-F", ROOT, "wil") == complete("users", "list", "--config=" + ROOT, "wil") == ["wilhelmina"]
-    assert complete("consume", "-F", ROOT, "-t", "ord") == complete("doctor", "-F", ROOT, "ord") == ["orders"]
+    penstock("users", "add", "wilhelmina", "-q", "-F", ADMIN, data="x")
+    assert complete("users", "delete", "-F", ADMIN, "wil") == complete("users", "list", "--config=" + ADMIN, "wil") == ["wilhelmina"]
+    assert complete("consume", "-F", ADMIN, "-t", "ord") == complete("doctor", "-F", ADMIN, "ord") == ["orders"]
     assert complete("acls", "allow", "wilhelmina", "describe") == ["describe", "describe-configs"]
     assert complete("acls", "allow", "wilhelmina", "read", "t") == ["topic", "transactional-id"]
     assert complete("acls", "al") == ["allow"] and complete("quotas", "set", "pro") == ["producer_byte_rate"]
