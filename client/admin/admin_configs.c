@@ -257,15 +257,14 @@ static pst_err_t alter_resource_configs(struct pst_client *client, struct pst_re
                         .response_schema = &incremental_alter_configs_response_schema,
                         .deadline_us = deadline_us};
     pst_err_t code = PST_ERR_NO_MEMORY;
-    int32_t home;
+    int32_t home = -1;
 
     message_init(&incremental_alter_configs_request_schema, &request);
     request.validate_only = validate_only;
     if (arena == NULL || !fill_alter(arena, &request, resource, 1))
         error_set_code(error, code);
-    else if (!parse_home(resource->type, resource->name, &home))
-        code = error_set(error, PST_ERR_INVALID_ARGUMENT, "\"%.100s\" is no broker id", resource->name);
     else {
+        (void)parse_home(resource->type, resource->name, &home); /* check_resource_changes has checked it */
         aim(&call, home, CALL_CONTROLLER);
         code = call_send(client, &call, &reply, error);
         if (code == PST_ERR_NONE) {
@@ -277,6 +276,21 @@ static pst_err_t alter_resource_configs(struct pst_client *client, struct pst_re
     return code;
 }
 
+static pst_err_t check_resource_changes(const struct pst_resource_changes *resource, size_t index,
+                                        struct pst_error *error)
+{
+    int32_t broker;
+
+    if (resource->name == NULL || (resource->changes == NULL && resource->change_count > 0))
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "resource %zu is not complete", index);
+    if (!parse_home(resource->type, resource->name, &broker))
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "\"%.100s\" is no broker id", resource->name);
+    for (size_t i = 0; i < resource->change_count; i++)
+        if (resource->changes[i].name == NULL)
+            return error_set(error, PST_ERR_INVALID_ARGUMENT, "a change of resource %zu has no name", index);
+    return PST_ERR_NONE;
+}
+
 pst_err_t pst_alter_configs(struct pst_client *client, struct pst_resource_changes *resources, size_t count,
                             bool validate_only, int64_t timeout_ms, struct pst_error *error)
 {
@@ -285,9 +299,8 @@ pst_err_t pst_alter_configs(struct pst_client *client, struct pst_resource_chang
 
     if (client == NULL || (resources == NULL && count > 0) || count > ITEMS_MAX)
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "client and resources must be given");
-    for (size_t i = 0; i < count; i++)
-        if (resources[i].name == NULL || (resources[i].changes == NULL && resources[i].change_count > 0))
-            return error_set(error, PST_ERR_INVALID_ARGUMENT, "resource %zu is not complete", i);
+    for (size_t i = 0; i < count && code == PST_ERR_NONE; i++)
+        code = check_resource_changes(&resources[i], i, error);
     deadline_us = call_deadline_us(client, timeout_ms);
     for (size_t i = 0; i < count && code == PST_ERR_NONE; i++)
         code = alter_resource_configs(client, &resources[i], validate_only, deadline_us, error);

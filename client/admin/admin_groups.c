@@ -370,6 +370,9 @@ pst_err_t pst_delete_groups(struct pst_client *client, struct pst_group_removal 
 
     if (client == NULL || (groups == NULL && count > 0))
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "client and groups must be given");
+    for (size_t i = 0; i < count; i++)
+        if (groups[i].group_id == NULL)
+            return error_set(error, PST_ERR_INVALID_ARGUMENT, "group %zu has no name", i);
     deadline_us = call_deadline_us(client, timeout_ms);
     for (size_t i = 0; i < count; i++) {
         struct str name = str_of(groups[i].group_id);
@@ -384,8 +387,6 @@ pst_err_t pst_delete_groups(struct pst_client *client, struct pst_group_removal 
         struct reply reply;
         pst_err_t code;
 
-        if (str_is_null(name))
-            return error_set(error, PST_ERR_INVALID_ARGUMENT, "group %zu has no name", i);
         message_init(&delete_groups_request_schema, &request);
         request.groups_names = &name;
         request.groups_names_count = 1;
@@ -425,6 +426,10 @@ pst_err_t pst_remove_group_members(struct pst_client *client, const char *group_
 
     if (client == NULL || group_id == NULL || (members == NULL && count > 0))
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "client, group_id and members must be given");
+    for (size_t i = 0; i < count; i++)
+        if (members[i].member_id == NULL && members[i].instance_id == NULL)
+            return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                             "member %zu has neither a member id nor an instance id", i);
     message_init(&leave_group_request_schema, &request);
     request.group_id = str_of(group_id);
     request.members = calloc(count + 1, sizeof *request.members);
@@ -440,10 +445,6 @@ pst_err_t pst_remove_group_members(struct pst_client *client, const char *group_
     free(request.members);
     if (code != PST_ERR_NONE)
         return code;
-    for (size_t i = 0; i < count; i++)
-        if (members[i].member_id == NULL && members[i].instance_id == NULL)
-            return error_set(error, PST_ERR_INVALID_ARGUMENT,
-                             "member %zu has neither a member id nor an instance id", i);
     answer = reply.message;
     code = answer->error_code;
     if (code != PST_ERR_NONE)

@@ -77,6 +77,61 @@ static void zeroed_structs_are_rejected(void **state)
     pst_client_free(client);
 }
 
+static void a_zeroed_member_stops_the_removal_of_valid_members(void **state)
+{
+    struct pst_client *client =
+        client_open(*state, "group.id=kept", "group.instance.id=one", "auto.offset.reset=earliest", NULL);
+    struct pst_consumer *consumer = open_consumer(client);
+    struct pst_member_removal members[2] = {{.instance_id = "one"}};
+    const char *topic = topic_make(client, 1, NULL);
+    struct pst_error error;
+
+    put_all(client, topic, 0, 0, 1, 20);
+    MUST(pst_consumer_subscribe(consumer, &topic, 1, NULL, NULL, &error));
+    expect_values(consumer, 0, 1, 20, 0);
+    REJECTED(pst_remove_group_members(client, "kept", members, 2, STAGE_WAIT_MS, &error));
+    MUST(pst_remove_group_members(client, "kept", members, 1, STAGE_WAIT_MS, &error));
+    assert_int_equal(members[0].outcome.code, 0); /* it was still a member */
+    pst_consumer_free(consumer);
+    pst_client_free(client);
+}
+
+static void a_zeroed_group_stops_the_deletion_of_valid_groups(void **state)
+{
+    struct pst_client *client = client_open(*state, NULL);
+    struct pst_commit commit = {.topic = topic_make(client, 1, NULL)};
+    struct pst_group_removal groups[2] = {{.group_id = "undeleted"}};
+    struct pst_error error;
+
+    MUST(pst_alter_group_offsets(client, "undeleted", &commit, 1, STAGE_WAIT_MS, &error));
+    REJECTED(pst_delete_groups(client, groups, 2, STAGE_WAIT_MS, &error));
+    MUST(pst_delete_groups(client, groups, 1, STAGE_WAIT_MS, &error));
+    assert_int_equal(groups[0].outcome.code, 0); /* it still existed */
+    pst_client_free(client);
+}
+
+static void an_invalid_resource_stops_the_changes_of_valid_resources(void **state)
+{
+    struct pst_client *client = client_open(*state, NULL);
+    const char *topic = topic_make(client, 1, NULL);
+    const struct pst_config_change change = {.name = "retention.ms", .value = "123456"}, zeroed = {0};
+    const struct pst_resource_changes invalid[] = {
+        {.type = PST_RESOURCE_TOPIC, .name = topic, .changes = &zeroed, .change_count = 1},
+        {.type = PST_RESOURCE_BROKER, .name = "one", .changes = &change, .change_count = 1},
+    };
+    struct pst_error error;
+
+    for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++) {
+        struct pst_resource_changes resources[] = {
+            {.type = PST_RESOURCE_TOPIC, .name = topic, .changes = &change, .change_count = 1}, invalid[i]};
+
+        resources[0].outcome.code = PST_ERR_CLOSED; /* a response would overwrite it */
+        REJECTED(pst_alter_configs(client, resources, 2, false, STAGE_WAIT_MS, &error));
+        assert_int_equal(resources[0].outcome.code, PST_ERR_CLOSED);
+    }
+    pst_client_free(client);
+}
+
 static void initialisers_select_the_defaults(void **state)
 {
     struct pst_client *client = client_open(*state, "auto.offset.reset=earliest", NULL);
@@ -153,6 +208,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(zeroed_structs_are_rejected),
+        cmocka_unit_test(a_zeroed_member_stops_the_removal_of_valid_members),
+        cmocka_unit_test(a_zeroed_group_stops_the_deletion_of_valid_groups),
+        cmocka_unit_test(an_invalid_resource_stops_the_changes_of_valid_resources),
         cmocka_unit_test(initialisers_select_the_defaults),
         cmocka_unit_test(epoch_0_is_committed_only_where_it_is_known_to_be_true),
     };
