@@ -33,7 +33,8 @@
 #include <unistd.h>
 
 #define OPEN_FILES_MAX     65536u
-#define MAPPED_BATCH_BYTES (100 << 10) /* a larger batch costs less written than copied */
+/* for a larger batch, write(2) is cheaper than a copy into the mapping */
+#define MAPPED_BATCH_BYTES (100 << 10)
 
 /* ---- log directories ---- */
 
@@ -96,8 +97,8 @@ static struct cleaner_settings cleaner_options(const struct broker_options *opti
     };
 }
 
-/* Half of the descriptors are for segments, the rest for connections.  Each of them pins a kilobyte of the
- * kernel's memory. */
+/* Reserves half of the descriptors for segments and leaves the rest for connections. There is an upper
+ * limit, because each open file pins a kilobyte of kernel memory. */
 static void bound_open_files(void)
 {
     struct rlimit limit;
@@ -147,7 +148,6 @@ static enum pst_status open_logs(struct broker *broker, struct buf *messages)
 
 /* ---- options ---- */
 
-/* Everything that follows from options which may change. */
 void broker_apply_options(struct broker *broker, const struct metadata_image *image)
 {
     struct cleaner_settings cleaner;
@@ -177,7 +177,7 @@ static enum pst_status start_http(struct broker *broker, struct buf *messages)
     return http_server_start(&settings, &broker->http, messages);
 }
 
-/* ---- who may do what, and how much ---- */
+/* ---- authentication, authorization and quotas ---- */
 
 static enum pst_status make_security(struct broker *broker, struct buf *messages)
 {
@@ -195,7 +195,7 @@ static enum pst_status make_security(struct broker *broker, struct buf *messages
     return status;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static enum pst_status start_parts(struct broker *broker, struct buf *messages)
 {
@@ -229,7 +229,8 @@ static enum pst_status start_parts(struct broker *broker, struct buf *messages)
     if (status == PST_OK)
         status = cluster_open(&broker->cluster, broker->options, broker->api.certificates,
                               broker->log_env.clock, messages);
-    if (status == PST_OK && broker->cluster.peers == NULL) /* clients have nobody else: they wait for us */
+    /* standalone: clients have no other broker, so let them wait */
+    if (status == PST_OK && broker->cluster.peers == NULL)
         status = network_listen(&broker->network, messages);
     if (status == PST_OK)
         status = open_logs(broker, messages);
@@ -275,7 +276,7 @@ enum pst_status broker_start(struct broker_options *options, struct broker **ret
     if (status != PST_OK) {
         enum pst_status stopped = broker_stop(broker);
 
-        (void)stopped; /* the reason for not starting is the one to report */
+        (void)stopped; /* report why the start failed, not how the cleanup went */
         return status;
     }
     *ret = broker;
@@ -297,7 +298,7 @@ void broker_announce(const struct broker *broker)
     }
 }
 
-/* Requests that still wait for other replicas. */
+/* Fails the acks that still wait for other replicas. */
 static void end_promises(struct partition *partition, void *arg)
 {
     (void)arg;
@@ -307,11 +308,12 @@ static void end_promises(struct partition *partition, void *arg)
 static void forget_partition(struct partition *partition, void *arg)
 {
     (void)arg;
-    (void)partition_exchange_log(partition, NULL); /* the manager closes it */
+    (void)partition_exchange_log(partition, NULL); /* the log manager closes the log */
 }
 
-/* An intent may wait for requests to let go of a partition, and these end on their loops, which have stopped.
- */
+/* Drains and ends the control thread. A metadata operation may be waiting for requests to release a
+ * partition. Those requests end on their loops, which have stopped, so this function delivers the loops'
+ * mail meanwhile. */
 static void finish_intents(struct broker *broker)
 {
     if (broker->api.control == NULL)
@@ -321,12 +323,14 @@ static void finish_intents(struct broker *broker)
             loop_deliver_late(broker->network.loops[i]);
         usleep(200);
     }
-    for (unsigned i = 0; i < broker->network.loop_count; i++) /* what waited for the last intent */
+    /* requests that waited for the last operation */
+    for (unsigned i = 0; i < broker->network.loop_count; i++)
         loop_deliver_late(broker->network.loops[i]);
     workers_free(broker->api.control);
 }
 
-/* Calls and cold reads post to their loops at their end; some wait for a sync, and go on after it. */
+/* Drains both pools. Calls and cold reads post to their loops when they end. Some of them wait for a sync
+ * and then continue on a worker, so one round is not enough. */
 static void finish_work(const struct api_env *api)
 {
     if (api->syncers == NULL)
@@ -337,37 +341,58 @@ static void finish_work(const struct api_env *api)
     } while (workers_backlog(api->workers) + workers_backlog(api->syncers) > 0);
 }
 
-#define LEAVE_MS 60000 /* for others to take over what we lead; service managers wait 90 s */
+#define LEAVE_MS 60000 /* for the controlled shutdown; service managers wait 90 s */
 
+/* The order follows one rule: a part stops before the parts to which it submits work, and is freed only when
+ * no thread can reach it any more.  This function also cleans up after a failed start, so any part may be
+ * missing. */
 enum pst_status broker_stop(struct broker *broker)
 {
     enum pst_status status = PST_OK;
     bool served = broker->health.state == HEALTH_SERVING;
 
+    /* 1. Hand over the leaderships while everything still runs, so that clients are served until then. */
     broker->health.state = HEALTH_STOPPING;
     if (broker->api.peers != NULL && broker->api.metadata != NULL)
         broker_leave(broker, served ? LEAVE_MS : 0);
+
+    /* 2. Cut long work on the logs short, and stop the sources of requests.  HTTP comes first, because its
+     * handlers use the other parts and send requests to the loops. */
     if (broker->api.logs != NULL)
         log_manager_hurry(broker->api.logs);
     http_server_shut(broker->http);
     series_stop(broker->admin.series);
     network_stop(&broker->network);
+
+    /* 3. Stop the parts that submit work to the control thread: directory moves, the transaction coordinator
+     * (for producer ids) and the peers thread.  The add-partitions manager sends through the peers thread, so
+     * it stops before that thread.  Then the control thread can finish. */
     replica_moves_stop(broker->api.moves);
-    coordinator_stop(broker->api.txns); /* it asks the control thread for producer ids */
+    coordinator_stop(broker->api.txns);
     txn_desk_stop(broker->api.txn_desk);
     cluster_stop(&broker->cluster);
     finish_intents(broker);
     replica_moves_free(broker->api.moves);
+
+    /* 4. Stop the group coordinator, which got its images from the control thread, and let the remaining
+     * writes finish.  No follower fetches any more, so acks that wait for the ISR must fail.  This takes two
+     * rounds, because an ack that was waiting for a sync begins to wait for the ISR during finish_work. */
     coordinator_stop(broker->api.groups);
     if (broker->api.registry != NULL)
         registry_each(broker->api.registry, end_promises, NULL);
     finish_work(&broker->api);
-    if (broker->api.registry != NULL) /* of records that had to be synced first */
+    if (broker->api.registry != NULL)
         registry_each(broker->api.registry, end_promises, NULL);
-    coordinator_free(broker->api.groups); /* returns requests of the transactions' coordinator */
+
+    /* 5. Free the parts that still hold requests.  The group coordinator returns requests to the transaction
+     * coordinator, so it goes first.  All of them post their last responses to the loops, which go last. */
+    coordinator_free(broker->api.groups);
     coordinator_free(broker->api.txns);
     txn_desk_free(broker->api.txn_desk);
     network_close(&broker->network);
+
+    /* 6. No request can use a log now.  Close the logs, which writes the clean shutdown markers, and then
+     * the metadata, which uses the peers' reactor until it is closed. */
     if (broker->api.registry != NULL)
         registry_each(broker->api.registry, forget_partition, NULL);
     if (broker->api.logs != NULL)
@@ -375,6 +400,8 @@ enum pst_status broker_stop(struct broker *broker)
     metadata_close(broker->api.metadata);
     metadata_home_close(&broker->metadata_home);
     cluster_close(&broker->cluster);
+
+    /* 7. Free the rest.  The HTTP server goes late, so that health checks get a response until the end. */
     workers_free(broker->api.workers);
     workers_free(broker->api.syncers);
     registry_free(broker->api.registry);

@@ -1,6 +1,6 @@
-/* The composition root: makes the parts of a broker, joins them, takes them down in order.
+/* The composition root: creates the parts of a broker, connects them, and shuts them down in order.
  *
- * Thread: the one that calls main. */
+ * Thread: main. */
 #ifndef PENSTOCK_BROKER_BROKER_H
 #define PENSTOCK_BROKER_BROKER_H
 
@@ -10,22 +10,25 @@
 
 struct broker;
 
-/* Opens the data, recovers, listens; when it returns PST_OK clients are being served.  Otherwise *messages
- * says what is wrong and what to do.  `options` is borrowed for the broker's life: it holds what is in
- * force, and follows reloads and what clients alter. */
+/* Opens and recovers the data and starts to listen. After PST_OK the broker is serving clients; otherwise
+ * `messages` says what is wrong and what to do. `options` is borrowed until broker_stop. It always holds
+ * the effective options, including reloads and dynamic configs. */
 MUST_CHECK enum pst_status broker_start(struct broker_options *options, struct broker **ret,
                                         struct buf *messages);
-/* Logs the addresses it serves. */
+/* Logs the addresses on which the broker listens. */
 void broker_announce(const struct broker *broker);
-/* Stops serving, closes every log cleanly, frees everything.  PST_IO: some log will have to be recovered. */
+/* Stops serving, closes every log cleanly and frees everything. PST_IO means that the next start has to
+ * recover a log. */
 MUST_CHECK enum pst_status broker_stop(struct broker *broker);
-/* Periodic work; returns the milliseconds until it wants to be called again. */
+/* Does the periodic work. Returns the milliseconds until the next call is due. */
 int64_t broker_tick(struct broker *broker);
-/* Why it cannot go on, static; NULL: it can. */
+/* Returns why the broker cannot continue, or NULL if it can. The string lives as long as the broker. */
 const char *broker_failure(const struct broker *broker);
-/* Applies the reloadable options of `fresh`, soon after it returns.  The broker owns `fresh` from here on. */
+/* Applies the reloadable options of `fresh` asynchronously. The broker takes ownership of the contents of
+ * `fresh`. */
 void broker_reload(struct broker *broker, struct broker_options *fresh);
-/* The port of the first listener, which the kernel chose if the configured one is 0. */
+/* Returns the port of the first listener, which the kernel chose if the configured port is 0. Only tests
+ * use it. */
 uint16_t broker_port(const struct broker *broker);
 
 #endif

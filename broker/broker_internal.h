@@ -1,4 +1,4 @@
-/* The parts of the daemon, for the two files that join them: broker.c, and startup.c. */
+/* The parts of the daemon, for the two files that connect them: broker.c and startup.c. */
 #ifndef PENSTOCK_BROKER_BROKER_INTERNAL_H
 #define PENSTOCK_BROKER_BROKER_INTERNAL_H
 
@@ -14,36 +14,37 @@
 #include "broker/txn/marker_router.h"
 
 struct broker {
-    struct broker_options *options;     /* in force */
-    struct broker_options file_options; /* as file and command line have them; control thread */
+    struct broker_options *options;     /* the effective options */
+    struct broker_options file_options; /* from the file and command line only; control thread */
     struct broker_config_context config_context;
     struct log_env log_env;
     struct api_env api;
     struct network network;
     struct metadata_home metadata_home;
     struct cluster cluster;
-    struct acl_authorizer *authorizer; /* NULL: everybody may do everything */
+    struct acl_authorizer *authorizer; /* NULL: every request is allowed */
     struct txn_outside txn_outside;
     struct replicas replicas;
     struct health health;
     struct admin admin;
     struct http_server *http; /* NULL: not configured */
     bool has_unreported_loss; /* the logs have lost records, and the controllers may not know */
-    uint64_t failed_dirs;     /* that the controllers know of, a bit for each */
+    uint64_t failed_dirs;     /* a bit for each failed log directory that was reported */
 };
 
-/* Everything that follows from options which may change.  Thread: control. */
+/* Recomputes the effective options and applies them to all parts. Thread: control. */
 void broker_apply_options(struct broker *broker, const struct metadata_image *image);
 
-/* Opens the metadata, registers, opens the logs and coordinators, and tells everybody that we serve.  Blocks
- * until all is there. */
+/* Opens the metadata, registers the broker, opens the logs, starts the coordinators and unfences the
+ * broker. Blocks until all of that is done. */
 MUST_CHECK enum pst_status broker_join(struct broker *broker, struct buf *messages);
-/* Tells the controllers which log directories have failed: others lead what those hold.  To be called often.
- */
+/* Reports newly failed log directories to the controllers, so that other brokers take over their
+ * partitions. Call it periodically. */
 void broker_note_failed_dirs(struct broker *broker);
-/* Obeys cordoned.log.dirs, and tells the metadata which directories those are.  Thread: control. */
+/* Applies cordoned.log.dirs and reports those directories to the metadata. Thread: control. */
 void broker_cordon_dirs(struct broker *broker);
-/* Beside controllers: clients are served until others lead what we have led, or the time is over.  Blocks. */
+/* The controlled shutdown of a broker with controllers. Blocks, while clients are still served, until
+ * other brokers have taken over the leaderships or the timeout has passed. */
 void broker_leave(struct broker *broker, int64_t timeout_ms);
 
 #endif

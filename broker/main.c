@@ -1,4 +1,4 @@
-/* penstockd: reads the command line, runs the broker, waits for signals. */
+/* penstockd: reads the command line, runs the broker and waits for signals. */
 #include "broker/broker.h"
 #include "broker/options/cmdline.h"
 #include "broker/options/environment.h"
@@ -29,7 +29,7 @@ static void set_of_ends(sigset_t *set)
     sigaddset(set, SIGINT);
 }
 
-/* Every thread inherits the mask: signals arrive in the descriptor only. */
+/* Every thread inherits the signal mask, so signals arrive only through the descriptor. */
 static int open_signals(void)
 {
     sigset_t set;
@@ -41,9 +41,9 @@ static int open_signals(void)
     return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
-/* Before the daemon serves there is nothing to stop cleanly, and a recovery may take long: a signal ends it
- * as a crash would, which the next start recovers from.  It stays pending: if the start ends first,
- * serve_broker() reads it and stops cleanly. */
+/* Before the daemon serves there is nothing to stop cleanly, and a recovery may take long. A signal
+ * therefore ends the process like a crash, from which the next start recovers. This thread leaves the
+ * signal pending: if the start finishes first, serve_broker() reads it and stops cleanly. */
 static void *end_while_starting(void *arg)
 {
     struct pollfd *ends = arg;
@@ -55,7 +55,7 @@ static void *end_while_starting(void *arg)
     LOG_INFO("daemon.stopping", "reason=\"a signal while still starting; the next start recovers\"");
     set_of_ends(&set);
     pthread_sigmask(SIG_UNBLOCK, &set, NULL);
-    _exit(128 + SIGTERM); /* the first process of a container survives the signal */
+    _exit(128 + SIGTERM); /* PID 1 of a container survives the signal */
 }
 
 static enum pst_status start(struct broker_options *options, struct broker **ret, struct buf *messages)
@@ -78,7 +78,7 @@ static enum pst_status start(struct broker_options *options, struct broker **ret
     return status;
 }
 
-/* Connections and segments are descriptors: take what the hard limit allows. */
+/* Connections and segments each need a descriptor, so raise the soft limit to the hard limit. */
 static void raise_descriptor_limit(void)
 {
     struct rlimit limit;
@@ -117,7 +117,7 @@ static void warn_of_restart(const struct broker_options *started, const struct b
     buf_free(&keys);
 }
 
-/* SIGHUP: applies the reloadable options and keeps the others. */
+/* Handles SIGHUP: applies the reloadable options and leaves the others unchanged. */
 static void reload(struct broker *broker, const struct broker_options *started, int argc, char **argv)
 {
     struct broker_options fresh;
@@ -137,7 +137,7 @@ static void reload(struct broker *broker, const struct broker_options *started, 
     buf_free(&messages);
 }
 
-/* Returns after SIGTERM or SIGINT; false: when the broker cannot go on. */
+/* Returns true after SIGTERM or SIGINT, or false if the broker cannot continue. */
 static bool serve_broker(struct broker *broker, const struct broker_options *started, int signals, int argc,
                          char **argv)
 {
@@ -161,7 +161,7 @@ static bool serve_broker(struct broker *broker, const struct broker_options *sta
     }
 }
 
-/* `started` is a copy of the options, which the broker does not change. */
+/* `started` is a copy of the options as they were at startup. The broker does not change it. */
 static int run_daemon(struct broker_options *options, const struct broker_options *started, int argc,
                       char **argv)
 {
@@ -190,7 +190,7 @@ static int run_daemon(struct broker_options *options, const struct broker_option
     buf_free(&messages);
     broker_announce(broker);
     environment_announce();
-    notify_service("READY=1\nSTATUS=Serving"); /* replaces the progress of a recovery */
+    notify_service("READY=1\nSTATUS=Serving"); /* replaces the recovery progress */
     served = serve_broker(broker, started, signals, argc, argv);
     notify_service("STOPPING=1");
     status = broker_stop(broker);
@@ -199,7 +199,7 @@ static int run_daemon(struct broker_options *options, const struct broker_option
     return status == PST_OK && served ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
-/* Made from the names of all events. */
+/* The logger names, derived from the names of all log events. */
 static const char *const loggers[] = {
 #include "loggers.h"
 };

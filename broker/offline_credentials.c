@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* Without this a second set of metadata would begin beside the one in another of log.dirs. */
+/* Prevents a second metadata log from being created while another of log.dirs has one. */
 static bool can_hold_metadata(const struct log_dir *dir)
 {
     char *path;
@@ -22,7 +22,7 @@ static bool can_hold_metadata(const struct log_dir *dir)
     return can;
 }
 
-/* A new directory gets a new cluster, as at a daemon's first start. */
+/* A new directory gets a new cluster id, as at a daemon's first start. */
 static enum pst_status adopt_dir(struct log_dir *dir, int32_t node_id, char **ret_text)
 {
     const struct meta_properties *meta = log_dir_meta(dir);
@@ -39,7 +39,7 @@ static enum pst_status adopt_dir(struct log_dir *dir, int32_t node_id, char **re
 
 static void note_answer(struct metadata_intent *intent)
 {
-    (void)intent; /* the local metadata has answered before its function returns */
+    (void)intent; /* the local provider completes the operation before the call returns */
 }
 
 static enum pst_status alter_in(const struct log_dir *dir, struct metadata_altered_credential *credentials,

@@ -30,7 +30,8 @@ static bool logs_have_room(void *arg, unsigned partition_count)
     return log_manager_has_room(broker->api.logs, partition_count);
 }
 
-/* Earlier releases were alone whatever the options said, and a directory keeps the promises made in it. */
+/* Earlier releases ran standalone whatever the options said. A directory that they wrote stays standalone,
+ * so that it keeps its topics and records. */
 static void stay_alone(struct broker *broker, const char *dir)
 {
     LOG_WARN("cluster.alone",
@@ -103,7 +104,7 @@ static enum pst_status start_moves(struct broker *broker)
     return replica_moves_start(&settings, &broker->api.moves);
 }
 
-/* ---- groups ---- */
+/* ---- coordinators ---- */
 
 static void coordinator_follows(void *arg, const struct metadata_image *image,
                                 const struct metadata_delta *delta)
@@ -131,7 +132,7 @@ static enum pst_status start_coordinator(struct broker *broker, const struct sha
     return status;
 }
 
-/* They call each other: both must exist before either begins to load. */
+/* The two coordinators call each other, so both must exist before either begins to load. */
 static enum pst_status start_coordinators(struct broker *broker)
 {
     struct txn_desk_settings desk = {.metadata = broker->api.metadata,
@@ -168,16 +169,17 @@ static enum pst_status start_coordinators(struct broker *broker)
     return PST_OK;
 }
 
-/* Until sem_post; a signal does not count. */
+/* Waits for sem_post, even if a signal interrupts the wait. */
 static void await_post(sem_t *sem)
 {
     while (sem_wait(sem) != 0)
         continue;
 }
 
-/* ---- the part of the start that changes the metadata ---- */
+/* ---- the startup steps that change the metadata ---- */
 
-/* It belongs to the control thread, which is called back when the metadata has answered. */
+/* The state of these steps. It belongs to the control thread, where each completed metadata operation
+ * triggers the next step. */
 struct metadata_start {
     struct broker *broker;
     struct buf *messages;
@@ -223,7 +225,7 @@ static void epochs_settled(void *arg)
     metadata_unfence(broker->api.metadata, &start->intent);
 }
 
-/* From the first image on. */
+/* Calls the subscriber with the current image, and subscribes it to later ones. */
 static enum pst_status follow_metadata(struct broker *broker, metadata_subscriber subscriber, void *arg)
 {
     const struct metadata_image *image = metadata_acquire(broker->api.metadata);
@@ -244,7 +246,7 @@ static enum pst_status follow_security(struct broker *broker)
     return status;
 }
 
-/* The reason why an intent could not be carried out, as far as a status can say it. */
+/* Maps the error of a failed operation to the closest status. */
 static enum pst_status status_of_intent(const struct broker *broker, const struct metadata_intent *intent)
 {
     if (!metadata_is_alone(broker->api.metadata))
@@ -261,7 +263,8 @@ static void options_follow(void *arg, const struct metadata_image *image, const 
             broker_apply_options(arg, image);
 }
 
-/* The first image that knows the cluster: settings of brokers are in it, too. */
+/* Runs with the first image that describes the cluster. That image may contain dynamic broker configs too,
+ * so they are applied again. */
 static enum pst_status begin_replication(struct broker *broker)
 {
     const struct metadata_image *image = metadata_acquire(broker->api.metadata);
@@ -287,8 +290,9 @@ static void registered_as_unclean(struct metadata_intent *intent)
     epochs_settled(start);
 }
 
-/* Logs can be opened only with current metadata, and so after a registration.  Its claim of a clean shutdown
- * has no effect while the broker is fenced; a second incarnation withdraws the claim before that ends. */
+/* Logs can be opened only with current metadata, and therefore only after a registration. That
+ * registration's claim of a clean shutdown has no effect while the broker is fenced. A second incarnation
+ * withdraws the claim before the broker is unfenced. */
 static void register_as_unclean(struct metadata_start *start)
 {
     LOG_WARN("cluster.unclean",
@@ -299,7 +303,7 @@ static void register_as_unclean(struct metadata_start *start)
     metadata_register(start->broker->api.metadata, &start->registration, &start->intent);
 }
 
-/* The broker is still fenced, and the controllers know which replicas they must not elect. */
+/* The broker is still fenced, and the controllers now know which replicas they must not elect. */
 static void replicas_reported(void *arg, const char *error)
 {
     struct metadata_start *start = arg;
@@ -356,7 +360,7 @@ static void broker_registered(struct metadata_intent *intent)
         status = metadata_subscribe(broker->api.metadata, options_follow, broker);
     if (status == PST_OK)
         status = follow_security(broker);
-    if (status == PST_OK && broker->api.peers != NULL) { /* controllers alone begin leader epochs */
+    if (status == PST_OK && broker->api.peers != NULL) { /* only the controllers begin leader epochs */
         replica_dirs_settle(&broker->replicas.dirs, replicas_reported, start);
         return;
     }
@@ -421,7 +425,6 @@ static void run_metadata_start(struct worker_job *job)
     register_broker(start);
 }
 
-/* Returns once the partitions, their moves and the coordinators are there. */
 enum pst_status broker_join(struct broker *broker, struct buf *messages)
 {
     struct metadata_start start = {
@@ -433,7 +436,7 @@ enum pst_status broker_join(struct broker *broker, struct buf *messages)
     return start.status;
 }
 
-/* ---- meanwhile ---- */
+/* ---- while serving ---- */
 
 void broker_note_failed_dirs(struct broker *broker)
 {
@@ -444,7 +447,7 @@ void broker_note_failed_dirs(struct broker *broker)
         if (!log_dir_is_offline(dir) || (broker->failed_dirs & (1ull << i)) != 0)
             continue;
         broker->failed_dirs |= 1ull << i;
-        if (!uuid_is_zero(&id)) /* else it was never registered */
+        if (!uuid_is_zero(&id)) /* without an id it was never registered */
             metadata_note_offline_directory(broker->api.metadata, &id);
     }
 }
@@ -465,7 +468,7 @@ void broker_cordon_dirs(struct broker *broker)
     metadata_note_cordoned_directories(broker->api.metadata, cordoned, count);
 }
 
-/* ---- the end ---- */
+/* ---- controlled shutdown ---- */
 
 struct leaving {
     struct worker_job job;
@@ -487,7 +490,6 @@ static void run_leaving(struct worker_job *job)
     metadata_leave(leaving->broker->api.metadata, leaving->timeout_ms, &leaving->intent);
 }
 
-/* Clients are served until other brokers lead what we have led. */
 void broker_leave(struct broker *broker, int64_t timeout_ms)
 {
     struct leaving leaving = {
@@ -499,7 +501,8 @@ void broker_leave(struct broker *broker, int64_t timeout_ms)
         workers_submit(broker->api.control, &leaving.job);
         await_post(&leaving.left);
     }
-    /* One that has not registered has changed nothing since the last stop. */
+    /* A broker that has not registered has changed nothing since its last shutdown, so it keeps that
+     * epoch. */
     epoch = metadata_broker_epoch(broker->api.metadata);
     if (epoch < 0)
         epoch = log_manager_last_broker_epoch(broker->api.logs);

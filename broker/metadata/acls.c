@@ -1,4 +1,4 @@
-/* Rules, codes and texts of the intents are those of Kafka's controller. */
+/* The rules, error codes and error messages are those of Kafka's controller. */
 #include "broker/metadata/acls.h"
 
 #include "broker/metadata/image/image_entries.h"
@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 #define SCRATCH_BYTES    (1u << 20)
-#define RECORD_BYTES_MAX (256u << 10) /* three texts of 32 KB at most */
+#define RECORD_BYTES_MAX (256u << 10) /* three strings of at most 32 KB */
 
 /* ---- reading ---- */
 
@@ -83,7 +83,7 @@ static void fill_record(const struct acl *acl, struct access_control_entry_recor
     ret->permission_type = acl->permission;
 }
 
-/* The entry that says the same.  NULL: there is none. */
+/* Returns the stored record that equals `acl`, or NULL. */
 static struct kept_record *find_acl(const struct metadata_image *image, const struct acl *acl)
 {
     struct access_control_entry_record record;
@@ -174,9 +174,9 @@ struct listed_acl {
 
 struct deleting {
     struct md_write write;
-    const struct metadata_image *image; /* as it was before */
+    const struct metadata_image *image; /* the image before the deletion */
     struct arena *scratch;
-    struct listed_acl *listed; /* all entries, once a filter has to look at each */
+    struct listed_acl *listed; /* all ACLs; decoded when the first filter has to scan them */
     size_t listed_count;
     unsigned removed_count;
 };
@@ -192,7 +192,7 @@ static const char *acl_filter_fault(const struct acl *filter)
     return NULL;
 }
 
-/* Whether it finds the entry that says the same, and no other. */
+/* Returns true if the filter can match only the one ACL that equals it. */
 static bool is_exact(const struct acl *filter)
 {
     return filter->resource != ACL_ANY && filter->pattern != ACL_ANY && filter->pattern != ACL_MATCH &&
@@ -205,7 +205,7 @@ static void remove_acl(struct deleting *deleting, const struct kept_record *kept
     struct remove_access_control_entry_record record;
 
     if (shared_map_find(&md_write_image(&deleting->write)->kept, kept->key) == NULL)
-        return; /* another filter has found it, too */
+        return; /* an earlier filter has already removed it */
     message_init(&remove_access_control_entry_record_schema, &record);
     memcpy(&record.id, kept->key.at + sizeof ACE_KEY_START - 1, sizeof record.id);
     if (++deleting->removed_count <= METADATA_ACL_CHANGES_MAX)
@@ -232,7 +232,7 @@ static bool list_acls(struct deleting *deleting)
            shared_map_each(&deleting->image->acls, list_acl, deleting);
 }
 
-/* False: out of memory. */
+/* Returns false if out of memory. */
 static bool delete_found(struct deleting *deleting, struct metadata_acl_deletion *deletion,
                          struct arena *arena)
 {

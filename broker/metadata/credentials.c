@@ -72,7 +72,7 @@ bool metadata_credentials(const struct metadata_image *image, struct arena *aren
     return true;
 }
 
-/* As record.c keeps it. */
+/* The key must match the one that image/record.c builds. */
 static struct kept_record *find_credential(const struct metadata_image *image, struct str user,
                                            int8_t mechanism)
 {
@@ -97,7 +97,7 @@ const struct user_scram_credential_record *metadata_credential_find(const struct
     return kept == NULL ? NULL : record_read(kept->record, &user_scram_credential_record_schema, arena);
 }
 
-/* ---- altering: rules, codes and texts are those of Kafka's controller ---- */
+/* ---- altering: rules, error codes and messages are those of Kafka's controller ---- */
 
 static void refuse_credential(struct metadata_altered_credential *credential, int16_t error, const char *text)
 {
@@ -123,7 +123,7 @@ static void check_credential(const struct metadata_image *image,
         refuse_credential(credential, KAFKA_UNACCEPTABLE_CREDENTIAL, "Too few iterations");
     else if (credential->iterations > SCRAM_ITERATIONS_MAX)
         refuse_credential(credential, KAFKA_UNACCEPTABLE_CREDENTIAL, "Too many iterations");
-    /* Kafka takes these, but nobody could log in */
+    /* Kafka accepts the following cases, but the user could never authenticate */
     else if (credential->user.length > SCRAM_USER_BYTES_MAX)
         refuse_credential(credential, KAFKA_UNACCEPTABLE_CREDENTIAL, "Username is too long");
     else if (credential->salt.length > SCRAM_SALT_BYTES_MAX)

@@ -1,6 +1,6 @@
-/* SCRAM credentials: who has a password, and how users get, change and lose one.
+/* SCRAM credentials: lists, creates, replaces and deletes them.
  *
- * Nobody stores a password: the keys that are kept instead can check one, and no more. */
+ * Passwords are never stored. The stored keys can only verify a password. */
 #ifndef PENSTOCK_BROKER_METADATA_CREDENTIALS_H
 #define PENSTOCK_BROKER_METADATA_CREDENTIALS_H
 
@@ -12,13 +12,13 @@ struct metadata_credential {
     int32_t iterations;
 };
 
-/* Every credential, ascending by user and mechanism, in the arena.  Any thread.  False: out of memory. */
+/* Lists every credential in the arena, sorted by user and mechanism. Returns false if out of memory. Any
+ * thread. */
 bool metadata_credentials(const struct metadata_image *image, struct arena *arena,
                           struct metadata_credential **ret, size_t *ret_count);
 
-/* One with its keys, in the arena; its texts are the image's.  Any thread.  NULL: there is none, or no
- * memory.
- */
+/* metadata_credential_find decodes one credential with its keys into the arena. Its strings point into the
+ * image. Returns NULL if there is no such credential or memory runs out. Any thread. */
 struct user_scram_credential_record;
 const struct user_scram_credential_record *metadata_credential_find(const struct metadata_image *image,
                                                                     struct str user, int8_t mechanism,
@@ -28,15 +28,15 @@ struct metadata_altered_credential {
     struct str user;
     int8_t mechanism;
     bool remove;
-    /* of a new one; what was there is replaced */
+    /* the new credential, which replaces any existing one */
     int32_t iterations;
     struct str salt;
-    struct str salted_password; /* scram_salt_password */
-    int16_t error;              /* in and out, as with topics */
+    struct str salted_password; /* from scram_salt_password */
+    int16_t error;              /* in and out, as in struct metadata_new_topic */
     const char *error_text;
 };
 
-/* An intent (metadata.h).  No credential may be there twice. */
+/* A metadata operation (metadata.h). The list must not name a credential twice. */
 void metadata_alter_credentials(struct metadata *md, struct metadata_altered_credential *credentials,
                                 unsigned count, struct metadata_intent *intent);
 

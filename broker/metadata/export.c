@@ -28,7 +28,8 @@ static void apply_export(struct export *export, enum metadata_record_type type, 
         export->status = record_apply(&export->change, buf_view(&export->frame));
 }
 
-/* Nobody leads yet.  The epochs stay: those in the logs must not be newer. */
+/* Exports the partitions without a leader. They keep their leader epochs, because the logs must not have
+ * newer ones. */
 static bool export_topic(void *arg, const struct metadata_topic *topic)
 {
     struct export *export = arg;
@@ -65,7 +66,7 @@ static void export_brokers(struct export *export, int32_t node_id)
     }
 }
 
-/* A Kafka node of both roles has registered itself as a controller, too. */
+/* A combined Kafka node (broker and controller) has also registered as a controller. */
 static bool forget_controller(void *arg, void *value)
 {
     struct export *export = arg;
@@ -77,8 +78,8 @@ static bool forget_controller(void *arg, void *value)
     return export->status == PST_OK;
 }
 
-/* Eligible leaders begin when the cluster runs: before, a broker would have to prove that it has stopped
- * cleanly under this registration. */
+/* Eligible leader replicas (ELR) can be enabled only once the cluster runs. Otherwise the broker would
+ * have to prove a clean shutdown under this registration. */
 static void lower_features(struct export *export)
 {
     static const char *const later[] = {"eligible.leader.replicas.version", "share.version",

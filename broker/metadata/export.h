@@ -1,6 +1,5 @@
-/* What controllers have to begin with, so that their cluster has everything that a broker alone has had.
- *
- * Apache Kafka's controllers read the file bootstrap.checkpoint, a snapshot, before their first start. */
+/* Exports the metadata of a standalone broker, so that new controllers can start with it. Apache Kafka's
+ * controllers read the snapshot file bootstrap.checkpoint at their first start. */
 #ifndef PENSTOCK_BROKER_METADATA_EXPORT_H
 #define PENSTOCK_BROKER_METADATA_EXPORT_H
 
@@ -9,9 +8,12 @@
 
 #define BOOTSTRAP_FILE "bootstrap.checkpoint"
 
-/* Appends the image as such a snapshot.  Partitions have no leader and features no newer level than the
- * broker needs: it takes the lead when it has joined, as the same node.  Other brokers are left out.
- * PST_NOT_FOUND: the node has never registered; PST_NOMEM, PST_FULL; PST_CORRUPT with `reason`. */
+/* Appends the image to `out` as such a snapshot. No partition has a leader, and no feature is at a higher
+ * level than the broker needs. The broker regains leadership when it joins with the same node id. Other
+ * brokers are omitted.
+ *
+ * Fails with PST_NOT_FOUND if the node has never registered, with PST_CORRUPT and a `reason`, or with
+ * PST_NOMEM or PST_FULL. */
 MUST_CHECK enum pst_status metadata_export(const struct metadata_image *image, int32_t node_id,
                                            struct buf *out, struct buf *reason);
 

@@ -15,7 +15,7 @@
 #define FILE_BYTES_MAX 8192u
 #define FILE_MODE      0644
 
-/* malloc'ed; NULL: out of memory. */
+/* The caller frees the result. Returns NULL if out of memory. */
 static char *incarnation_path(const char *dir)
 {
     char *path;
@@ -23,7 +23,7 @@ static char *incarnation_path(const char *dir)
     return asprintf(&path, "%s/" FILE_NAME, dir) < 0 ? NULL : path;
 }
 
-/* The file's content up to the epoch: "boot ID\nlock DEVICE INODE\nepoch " */
+/* Appends the file's content up to the epoch: the lines "boot ID" and "lock DEVICE INODE", then "epoch ". */
 static enum pst_status describe_lock(const struct stat *lock, struct buf *out)
 {
     char *boot;

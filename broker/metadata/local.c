@@ -27,7 +27,7 @@
 #define PARTITION_ELR_VERSION   2
 #define REGISTER_BROKER_VERSION 3
 
-/* ---- reading what is on disk ---- */
+/* ---- loading ---- */
 
 static enum pst_status read_local_voters(void *arg, struct str value, char *reason)
 {
@@ -66,7 +66,7 @@ static enum pst_status read_local_batch(void *arg, const void *batch, const stru
     return replay_batch(arg, batch, info, from_snapshot, reason);
 }
 
-/* Nobody has seen an image yet: what is there becomes the base. */
+/* No image has been published yet, so the changes so far simply become the base. */
 static enum pst_status settle_locally(struct replay *replay)
 {
     return replay_from(replay, replay->change.next);
@@ -180,7 +180,7 @@ void md_write_abandon(struct md_write *write)
     write->begun = false;
 }
 
-/* The Kafka error of a failed commit, with its text. */
+/* Maps the status of a commit to a Kafka error code and message. */
 static int16_t write_error(enum pst_status status, const char **ret_text)
 {
     *ret_text = NULL;
@@ -225,7 +225,7 @@ int16_t md_partition_version(const struct metadata_image *image, bool has_eligib
     return 1;
 }
 
-/* ---- the beginning of an epoch ---- */
+/* ---- beginning an epoch ---- */
 
 static enum pst_status add_control(struct record_batch_builder *builder, int64_t now_ms, int type,
                                    struct str value)
@@ -269,7 +269,7 @@ static enum pst_status append_leader_change(struct md_local *local)
     return status;
 }
 
-/* The features of a new cluster: each at the newest level we serve. */
+/* The features of a new cluster, at the levels that Penstock writes. */
 static const struct {
     const char *name;
     int16_t level;
@@ -279,7 +279,7 @@ static const struct {
     {"transaction.version", METADATA_TRANSACTION_VERSION},
 };
 
-/* The first records of a new cluster, as Kafka's controller writes them. */
+/* Adds the first records of a new cluster, as Kafka's controller writes them. */
 static void add_bootstrap_records(struct md_write *write)
 {
     struct begin_transaction_record begin;
@@ -367,8 +367,8 @@ end:
 
 /* ---- registration ---- */
 
-/* The feature levels this program supports: a controller that reads this log must not raise one above them.
- */
+/* The feature levels that the registration advertises. A controller that reads this log must not raise a
+ * feature above them. */
 static const struct {
     const char *name;
     int16_t min, max;
@@ -383,7 +383,7 @@ static const struct {
 };
 #define SUPPORTED_FEATURES (sizeof supported_features / sizeof supported_features[0])
 
-/* Returns the epoch of the registration. */
+/* Returns the broker epoch of the registration. */
 static int64_t add_registration(struct md_write *write, const struct metadata_registration *registration)
 {
     struct metadata *md = write->md;
@@ -441,8 +441,8 @@ struct leading {
     bool unclean;
 };
 
-/* Takes the lead of partitions that have no leader and of which we are in sync, and begins a new leader epoch
- * where records may have been lost. */
+/* Makes this broker the leader of each leaderless partition for which it is in the ISR (or in the ELR, if
+ * the ISR is empty). Also begins a new leader epoch wherever records may have been lost. */
 static bool lead_topic(void *arg, const struct metadata_topic *topic)
 {
     const struct leading *leading = arg;
@@ -492,7 +492,7 @@ static void md_local_register(struct metadata *md, const struct metadata_registr
     md_answer(md, intent);
 }
 
-/* Nobody else has to agree, nor to take over. */
+/* A standalone broker needs no other node's consent to serve, and no other node takes over when it leaves. */
 static void md_local_unfence(struct metadata *md, struct metadata_intent *intent)
 {
     md_answer_error(md, intent, KAFKA_NONE, NULL);
@@ -541,7 +541,7 @@ static void md_local_allocate_producer_ids(struct metadata *md, int64_t *ret_fir
     md_answer(md, intent);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void md_local_close(struct metadata *md)
 {
@@ -575,8 +575,8 @@ static const struct metadata_provider local_provider = {
     .allocate_producer_ids = md_local_allocate_producer_ids,
 };
 
-/* Reads everything; with `begin` a new epoch begins, and the log may be written.  *ret is there on failure,
- * too; NULL: no memory. */
+/* Loads the metadata. With `begin`, also begins a new epoch, after which the log may be written. Sets *ret
+ * even on failure; it is NULL only if out of memory. */
 static enum pst_status open_local(const struct metadata_settings *settings, bool begin, struct md_local **ret,
                                   char **ret_text)
 {

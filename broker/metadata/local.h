@@ -1,4 +1,5 @@
-/* The inside of the local provider: one change, from its records to the disk and to the next image.
+/* Internals of the local provider, which serves a standalone broker. A change is encoded as records,
+ * written to disk and then published as the next image.
  *
  * Thread: control. */
 #ifndef PENSTOCK_BROKER_METADATA_LOCAL_H
@@ -12,10 +13,10 @@ struct md_local {
     struct metadata md;
     struct md_log *log;
     struct record_batch_builder *builder;
-    struct buf frame; /* the record that is being written */
+    struct buf frame; /* the record being encoded */
     int32_t epoch;
-    struct uuid voter_directory; /* of kraft.version 1 */
-    struct str voters;           /* its KRaftVoters record, kept for snapshots (ours) */
+    struct uuid voter_directory; /* with kraft.version 1 */
+    struct str voters;           /* the KRaftVoters record, kept for snapshots; owned */
 };
 
 static inline struct md_local *md_local_of(struct metadata *md)
@@ -23,7 +24,7 @@ static inline struct md_local *md_local_of(struct metadata *md)
     return CONTAINER_OF(md, struct md_local, md);
 }
 
-/* The intents that a provider has of its own; metadata_internal.h. */
+/* The local implementations of struct metadata_provider (metadata_internal.h). */
 enum pst_status md_local_snapshot(struct metadata *md);
 void md_local_create_topics(struct metadata *md, struct metadata_new_topic *topics, unsigned count,
                             bool validate_only, struct arena *arena, struct metadata_intent *intent);
@@ -32,39 +33,42 @@ void md_local_assign_directories(struct metadata *md, const struct metadata_dire
 void md_local_raise_leader_epochs(struct metadata *md, const struct metadata_leader_epoch *epochs,
                                   unsigned count, struct metadata_intent *intent);
 
-/* One batch that is being built.  After a failure it ignores further records, and the commit returns the
- * failure: only that has to be checked. */
+/* One batch under construction. After a failure it ignores further records and the commit returns the
+ * error, so callers check only the commit. */
 struct md_write {
     struct metadata *md;
     struct image_change change;
     int64_t now_ms;
     unsigned new_partitions;
-    bool begun; /* change is valid */
+    bool begun; /* `change` is valid */
     enum pst_status status;
 };
 
 void md_write_begin(struct metadata *md, struct md_write *write);
 void md_write_add(struct md_write *write, enum metadata_record_type type, int16_t version,
                   const struct message_schema *schema, const void *message);
-/* The image as it will be after the commit. */
+/* Returns the image as it will be after the commit. */
 const struct metadata_image *md_write_image(const struct md_write *write);
-/* Appends, syncs, publishes and tells the subscribers, or does nothing if no record was added.  Ends the
- * write. */
+/* Appends the batch, syncs it, publishes the image and notifies the subscribers. Writes nothing if no
+ * record was added. Ends the write in either case. */
 MUST_CHECK enum pst_status md_write_commit(struct md_write *write);
 void md_write_abandon(struct md_write *write);
 
-/* Commits, or abandons a change that was only to be checked, and stores the outcome in the intent.  Returns
- * its error, for the items. */
+/* Commits the write, or abandons it if `validate_only` is set, and stores the outcome in the operation.
+ * Returns the operation's error, for the caller to copy to the items. */
 int16_t md_write_end(struct md_write *write, bool validate_only, struct metadata_intent *intent);
-/* What is wrong with a list of replicas that a client has chosen; NULL: nothing.  *factor is the length that
- * all lists of a topic share: 0 before the first, which sets it. */
+/* Validates a replica list that a client has chosen. Returns the error message, or NULL if the list is
+ * valid. *factor is the length that all lists of a topic must share; pass 0 with the first list, which
+ * sets it. */
 const char *md_assignment_fault(const struct metadata_image *image,
                                 const struct metadata_assignment *assignment, int32_t *factor,
                                 struct arena *arena);
 
-/* Whether records may carry eligible leader replicas (version 2 of partition records). */
+/* Returns the version of partition records to write: 2 if they may carry eligible leader replicas,
+ * otherwise 1. */
 int16_t md_partition_version(const struct metadata_image *image, bool has_eligible);
-/* The whole partition as one record, whose lists are borrowed from it.  Returns the record's version. */
+/* md_partition_record describes the whole partition in one record, which borrows the partition's lists. It
+ * returns the record's version. */
 struct partition_record;
 int16_t md_partition_record(const struct metadata_image *image, const struct metadata_topic *topic,
                             const struct metadata_partition *p, struct partition_record *ret);

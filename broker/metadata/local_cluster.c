@@ -1,4 +1,5 @@
-/* Features, and brokers that are gone for good.  Rules, codes and texts are those of Kafka's controller. */
+/* Updates features and unregisters brokers. The rules, error codes and messages are those of Kafka's
+ * controller. */
 #include "broker/metadata/local.h"
 
 #include "protocol/error_codes.h"
@@ -6,10 +7,11 @@
 #include "msg/feature_level_record.h"
 #include "msg/unregister_broker_record.h"
 
-/* How controllers elect a leader: no record of the image has it, and a single node does not need it. */
+/* Selects the controllers' election protocol. The image has no record of it, and a standalone broker does
+ * not need it. */
 #define KRAFT_VERSION "kraft.version"
 
-/* Groups can always use the consumer protocol, so their feature cannot go below 1. */
+/* The consumer protocol is always enabled, so group.version cannot go below 1. */
 static const struct served_feature {
     const char *name;
     int16_t min;
@@ -18,7 +20,7 @@ static const struct served_feature {
     {"metadata.version", METADATA_VERSION_MIN, METADATA_VERSION_MAX},
     {"group.version", METADATA_GROUP_VERSION, METADATA_GROUP_VERSION},
     {"transaction.version", 0, METADATA_TRANSACTION_VERSION},
-    /* nothing here depends on these, but clients set all features of a release together */
+    /* Penstock does not depend on these, but clients set all features of a release together */
     {KRAFT_VERSION, 0, 1},
     {"eligible.leader.replicas.version", 0, 1},
     {"share.version", 0, 1},
@@ -44,7 +46,7 @@ static const char *invalid_level(const struct metadata_feature_update *update, c
         update->level, STR_FORMAT(update->name), why);
 }
 
-/* Why the feature cannot be set to that level; NULL: it can. */
+/* Returns why the feature cannot be set to that level, or NULL if it can. */
 static const char *feature_fault(struct metadata *md, const struct metadata_feature_update *update,
                                  struct arena *arena)
 {

@@ -1,4 +1,4 @@
-/* The intent that changes configurations.  Rules, codes and texts are those of Kafka's controller. */
+/* Alters configurations. The rules, error codes and messages are those of Kafka's controller. */
 #include "broker/metadata/local.h"
 
 #include "common/repeated.h"
@@ -60,7 +60,8 @@ static void append_item(struct buf *out, struct str item)
     buf_append_str(out, item);
 }
 
-/* The list `old` after `items` were added, without repeating any, or removed.  Null: out of memory. */
+/* Returns the list `old` with `items` added (without duplicates) or removed. Returns a null string if out
+ * of memory. */
 static struct str edit_list(struct str old, struct str items, bool add, struct arena *arena)
 {
     struct buf out;
@@ -165,7 +166,7 @@ int16_t metadata_changes_fault(const struct metadata_altered_resource *resource,
     return KAFKA_NONE;
 }
 
-/* ---- whether the resource exists ---- */
+/* ---- checking and writing a resource ---- */
 
 static void check_resource(struct metadata *md, struct metadata_altered_resource *resource,
                            struct arena *arena)
@@ -223,7 +224,7 @@ static void add_config_change(struct md_write *write, const struct metadata_alte
     md_write_add(write, RECORD_CONFIG, 0, &config_record_schema, &record);
 }
 
-/* Adds a record for each difference between the present settings and the draft. */
+/* Adds a record for each difference between the current settings and the draft. */
 static void add_changes(struct md_write *write, const struct metadata_altered_resource *resource,
                         const struct metadata_configs *now, const struct draft *draft)
 {

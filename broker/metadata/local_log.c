@@ -26,10 +26,10 @@
 struct md_log {
     const struct file_ops *files;
     char *dir;
-    int fd; /* active segment */
+    int fd; /* the active segment */
     int64_t segment_base;
     int64_t segment_bytes;
-    int64_t segment_end; /* its last offset + 1, while reading */
+    int64_t segment_end; /* while loading: the segment's last offset + 1 */
     int64_t end_offset;
     int64_t grown_bytes;
     int32_t epoch;
@@ -38,7 +38,7 @@ struct md_log {
 };
 
 struct listing {
-    int64_t *segments; /* their base offsets, ascending */
+    int64_t *segments; /* base offsets, ascending */
     unsigned segment_count;
     struct snapshot_id snapshot; /* the newest */
 };
@@ -58,7 +58,7 @@ static void segment_name(int64_t offset, char to[NAME_MAX_BYTES])
     snprintf(to, NAME_MAX_BYTES, "%020lld" SEGMENT_SUFFIX, (long long)offset);
 }
 
-/* ---- what is in the directory ---- */
+/* ---- listing the directory ---- */
 
 static bool parse_segment(const char *name, int64_t *ret)
 {
@@ -120,8 +120,8 @@ struct reading {
     char *reason;
 };
 
-/* Whether the rest of the file is one unfinished append, and not damage followed by batches that were synced.
- */
+/* Returns true if the rest of the file is one unfinished append, and false if it is damage followed by
+ * synced batches. */
 static bool tail_is_torn(const char *at, size_t left)
 {
     struct record_batch_info info;
@@ -133,7 +133,7 @@ static bool tail_is_torn(const char *at, size_t left)
     return true;
 }
 
-/* Reads all batches; *ret_good is where the last good one ends, and a torn tail may begin. */
+/* Reads all batches. *ret_good is the end of the last intact batch, where a torn tail may begin. */
 static enum pst_status read_segment(const struct reading *reading, const char *path, int64_t base_offset,
                                     const char *bytes, size_t length, size_t *ret_good)
 {
@@ -229,7 +229,7 @@ end:
     return status;
 }
 
-/* Makes the empty segment that begins at the log's end and appends there from now on. */
+/* Creates an empty segment at the log end offset and makes it the active one. */
 static enum pst_status new_segment(struct md_log *log)
 {
     char name[NAME_MAX_BYTES];
@@ -260,7 +260,7 @@ static enum pst_status new_segment(struct md_log *log)
     return PST_OK;
 }
 
-/* The number that follows "name": in a JSON text; -1: none. */
+/* Returns the number that follows "name": in a JSON string, or -1 if there is none. */
 static int64_t json_number(const char *text, const char *name)
 {
     char pattern[64];
@@ -328,8 +328,8 @@ static enum pst_status load_all(const struct reading *reading)
     free(listing.segments);
     if (status == PST_OK)
         status = load_quorum_state(log);
-    /* No segment, or a snapshot that ends after the last one: begin where the snapshot ends, because
-     * segments have no gaps. */
+    /* If there is no segment, or the snapshot ends after the last one, begin a segment at the snapshot's
+     * end, because a segment must not have gaps. */
     if (status == PST_OK && (log->fd < 0 || log->segment_end < log->end_offset))
         status = new_segment(log);
     return status;
@@ -453,7 +453,7 @@ enum pst_status md_log_append(struct md_log *log, struct str batches, int64_t en
         return PST_OFFLINE;
     status = file_write_all(log->files, log->fd, batches.at, batches.length, log->segment_bytes);
     if (status == PST_NOSPACE) {
-        /* a restart would take what was written of it for a torn tail */
+        /* remove the partial batch, which a restart would treat as a torn tail */
         if (log->files->ftruncate(log->fd, log->segment_bytes) != 0)
             return go_offline(log, PST_IO);
         return PST_NOSPACE;

@@ -1,6 +1,7 @@
-/* The files of the metadata log: one active segment, snapshots, quorum-state, leader-epoch-checkpoint.
+/* The files of the metadata log: one active segment, snapshots, quorum-state and leader-epoch-checkpoint.
+ * README.md describes their formats and their state after a crash.
  *
- * Thread: control.  Only md_local writes through this.  Formats and crash states: README.md. */
+ * Thread: control. Only the local provider writes through this module. */
 #ifndef PENSTOCK_BROKER_METADATA_LOCAL_LOG_H
 #define PENSTOCK_BROKER_METADATA_LOCAL_LOG_H
 
@@ -14,31 +15,33 @@
 
 struct md_log;
 
-/* Opens dir_path (made when missing), gives everything to the reader (first the newest snapshot, whose
- * offsets begin at 0, then the log), cuts a torn tail durably.  PST_CORRUPT: a damaged batch is followed by
- * others; nothing that was once synced is cut.  `reason` explains every failure. */
+/* Opens dir_path, and creates it if it is missing. Passes the newest snapshot (whose offsets begin at 0)
+ * and then the log to the reader. Truncates a torn tail durably.
+ *
+ * Fails with PST_CORRUPT if a damaged batch is followed by others, because synced data is never truncated.
+ * `reason` explains every failure. */
 MUST_CHECK enum pst_status md_log_open(const struct file_ops *files, const char *dir_path,
                                        md_batch_reader reader, void *arg, struct md_log **ret, char *reason);
-void md_log_close(struct md_log *log); /* NULL is fine */
+void md_log_close(struct md_log *log); /* accepts NULL */
 
-/* The node that its quorum-state names as leader.  -1: none. */
+/* Returns the leader that the directory's quorum-state file names, or -1. */
 int64_t md_log_last_leader(const char *dir_path);
 
 int64_t md_log_end(const struct md_log *log);   /* offset of the next record */
-int32_t md_log_epoch(const struct md_log *log); /* latest in log, snapshot and quorum-state; 0: none */
+int32_t md_log_epoch(const struct md_log *log); /* the latest in log, snapshot or quorum-state; 0: none */
 int64_t md_log_grown(const struct md_log *log); /* bytes appended since the last snapshot */
 bool md_log_is_offline(const struct md_log *log);
 
-/* Writes the epoch that begins now into quorum-state and leader-epoch-checkpoint, durably. */
+/* Durably records the new epoch in quorum-state and leader-epoch-checkpoint. */
 MUST_CHECK enum pst_status md_log_begin_epoch(struct md_log *log, int32_t epoch, int32_t node_id,
                                               int16_t kraft_version);
 
-/* Appends one batch (or several, contiguous) and syncs.  PST_NOSPACE: nothing appended, may work later;
- * PST_IO, PST_OFFLINE: offline from now on. */
+/* Appends one or more contiguous batches and syncs them. After PST_NOSPACE nothing was appended, and a
+ * later attempt may succeed. After PST_IO or PST_OFFLINE the log stays offline. */
 MUST_CHECK enum pst_status md_log_append(struct md_log *log, struct str batches, int64_t end_offset);
 
-/* Stores `content` as the snapshot of everything up to the log's end, begins a new segment there and drops
- * the older ones.  A failure leaves the log as it was. */
+/* Stores `content` as the snapshot up to the log end offset, begins a new segment there and deletes the
+ * older segments. A failure leaves the log unchanged. */
 MUST_CHECK enum pst_status md_log_put_snapshot(struct md_log *log, int32_t epoch, struct str content);
 
 #endif

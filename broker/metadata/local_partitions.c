@@ -1,5 +1,5 @@
-/* Where replicas are: reassignments, as far as a single node can make them, and log directories.  Leader
- * epochs. */
+/* Partition changes on a standalone broker: reassignments (as far as one node can make them), log
+ * directories and leader epochs. */
 #include "broker/metadata/local.h"
 
 #include "protocol/error_codes.h"
@@ -21,7 +21,7 @@ static void add_partition_change(struct md_write *write, struct partition_change
                  &partition_change_record_schema, record);
 }
 
-/* Whether the list names the present replicas, in any order. */
+/* Returns true if the reassignment names the current replicas, in any order. */
 static bool is_unchanged(const struct metadata_partition *partition,
                          const struct metadata_reassignment *wanted)
 {
@@ -32,7 +32,8 @@ static bool is_unchanged(const struct metadata_partition *partition,
     return same;
 }
 
-/* No other node would ever build its replica: a partition can only give up replicas elsewhere. */
+/* No other node would ever build its replica, so the only possible reassignment removes the replicas on
+ * other nodes. */
 static void reassign(struct md_write *write, const struct metadata_topic *topic,
                      const struct metadata_partition *partition, struct metadata_reassignment *wanted,
                      struct arena *arena)

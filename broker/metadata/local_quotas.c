@@ -1,4 +1,4 @@
-/* Client quotas.  Rules, codes and texts are those of Kafka's controller. */
+/* Client quotas. The rules, error codes and messages are those of Kafka's controller. */
 #include "broker/metadata/quotas.h"
 
 #include "broker/metadata/image/image_entries.h"
@@ -96,7 +96,7 @@ static void refuse_quota(struct metadata_altered_quota *quota, int16_t error, co
     quota->error_text = text;
 }
 
-/* Ascending by type; of two parts with one type the last counts. */
+/* Sorts the parts by type. If two parts have the same type, the last one wins. */
 static void sort_parts(struct metadata_altered_quota *quota)
 {
     int32_t left = 0;
@@ -109,7 +109,7 @@ static void sort_parts(struct metadata_altered_quota *quota)
         quota->parts[at] = quota->parts[i];
         left += at == left;
         if (left > QUOTA_PARTS_MAX)
-            break; /* more types than there are: the check refuses one */
+            break; /* more types than exist, so validation will reject one */
     }
     quota->part_count = left;
     if (left > 1)
@@ -128,7 +128,7 @@ static bool is_address(struct str name)
     return inet_pton(AF_INET, text, &address) == 1 || inet_pton(AF_INET6, text, &address) == 1;
 }
 
-/* What is wrong with the entity; NULL: nothing. */
+/* Returns why the entity is invalid, or NULL if it is valid. */
 static const char *entity_fault(const struct metadata_altered_quota *quota, struct arena *arena)
 {
     bool of_ip = false;
@@ -147,7 +147,7 @@ static const char *entity_fault(const struct metadata_altered_quota *quota, stru
     }
     if (of_ip && quota->part_count > 1)
         return "Invalid quota entity combination, IP entity shouldnot be combined with User or ClientId";
-    /* Kafka also accepts host names that it can resolve.  A DNS query here could block every other change. */
+    /* Kafka also accepts host names that it can resolve. A DNS query here could block every other change. */
     if (of_ip && !str_is_null(quota->parts[0].name) && !is_address(quota->parts[0].name))
         return arena_printf(arena, "%.*s is not a valid IP or resolvable host.",
                             STR_FORMAT(quota->parts[0].name));
@@ -167,7 +167,7 @@ static const char *change_fault(const struct metadata_altered_quota *quota,
         i++;
     if (i == sizeof keys / sizeof keys[0])
         return arena_printf(arena, "Invalid configuration key %.*s", STR_FORMAT(change->key));
-    if (!(change->value > 0)) /* nor is NaN */
+    if (!(change->value > 0)) /* also rejects NaN */
         return arena_printf(arena, "Quota %s must be greater than 0", keys[i].key);
     if (keys[i].number == REAL)
         return NULL;

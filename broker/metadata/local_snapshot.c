@@ -1,4 +1,4 @@
-/* Snapshots: the image written as records, so that the log before it can be deleted. */
+/* Writes an image as a snapshot, so that the log before it can be deleted. */
 #include "broker/metadata/local.h"
 
 #include "protocol/record_batch_builder.h"
@@ -200,7 +200,7 @@ static void put_image(struct snapshot *snapshot)
 
     begin_snapshot_batch(snapshot, 0);
     put_feature(snapshot, version,
-                metadata_feature_level(image, version)); /* first: the others depend on it */
+                metadata_feature_level(image, version)); /* first, because the other features depend on it */
     for (unsigned i = 0; i < image->feature_count; i++) {
         struct metadata_feature feature = metadata_feature_at(image, i);
 

@@ -1,4 +1,4 @@
-/* The intents that create topics, delete them and add partitions.  Rules, codes and texts are those of
+/* Creates and deletes topics, and adds partitions. The rules, error codes and messages are those of
  * Kafka's controller. */
 #include "broker/metadata/local.h"
 
@@ -15,7 +15,7 @@
 #include <stdlib.h>
 
 #define TOPIC_NAME_LENGTH_MAX     249u
-#define PARTITIONS_OF_REQUEST_MAX 10000 /* Kafka's ReplicationControlManager refuses requests for more */
+#define PARTITIONS_OF_REQUEST_MAX 10000 /* the limit of Kafka's ReplicationControlManager */
 
 static void refuse_topic(int16_t *error, const char **error_text, int16_t code, const char *text)
 {
@@ -83,8 +83,8 @@ static bool find_collision(void *arg, const struct metadata_topic *topic)
     return false;
 }
 
-/* '.' and '_' are the same character in names of metrics.  Compares with all topics, but only if the name has
- * one of them. */
+/* '.' and '_' are the same character in metric names. Scans all topics, but only if the name contains one
+ * of the two. */
 static const struct metadata_topic *colliding_topic(const struct metadata_image *image, struct str name)
 {
     struct collision collision = {name, NULL};
@@ -153,7 +153,7 @@ static const char *no_live_replica(const struct metadata_image *image,
         partition);
 }
 
-/* All its directories are cordoned. */
+/* Returns true if all of this broker's log directories are cordoned. */
 static bool takes_no_replicas(const struct metadata *md)
 {
     return md->directory_count > 0 && md->cordoned_count >= md->directory_count;
@@ -253,12 +253,12 @@ static int compare_topic_configs(const void *a, const void *b)
     return str_compare(((const struct metadata_config *)a)->name, ((const struct metadata_config *)b)->name);
 }
 
-/* The topic's settings, ascending by name.  Of several with one name the last counts; null ones are left out.
- */
+/* Sorts the topic's settings by name and validates them. If a name occurs several times, the last value
+ * wins. Null values are dropped. */
 static void check_configs(struct metadata *md, struct metadata_new_topic *topic, struct arena *arena)
 {
     struct metadata_config *sorted;
-    struct str *names; /* in reverse order: the last of a name comes first */
+    struct str *names; /* reversed, so that the last occurrence of a name comes first */
     const struct repeated *repeated;
     uint32_t all = (uint32_t)topic->config_count;
     unsigned count = 0;
@@ -301,7 +301,7 @@ static void check_new_topic(struct metadata *md, struct metadata_new_topic *topi
         refuse_topic(&topic->error, &topic->error_text, KAFKA_INVALID_TOPIC_EXCEPTION, text);
         return;
     }
-    if (str_equal_text(topic->name, "__cluster_metadata")) { /* the directory of this log has that name */
+    if (str_equal_text(topic->name, "__cluster_metadata")) { /* the metadata log's directory has this name */
         refuse_topic(&topic->error, &topic->error_text, KAFKA_INVALID_REQUEST,
                      "Creation of internal topic __cluster_metadata is prohibited.");
         return;
@@ -353,7 +353,7 @@ static void add_partition_record(struct md_write *write, const struct uuid *topi
     for (int32_t i = 0; i < replica_count; i++) {
         if (broker_is_usable(image, replicas[i]))
             isr[record.isr_count++] = replicas[i];
-        /* With several directories the broker chooses later; the zero id means unassigned. */
+        /* With several directories the broker chooses later. The zero id means unassigned. */
         if (replicas[i] == md->settings.node_id && md->directory_count == 1)
             directories[i] = md->directories[0];
     }
@@ -366,7 +366,8 @@ static void add_partition_record(struct md_write *write, const struct uuid *topi
                  &record);
 }
 
-/* Replicas of a partition for which the client chose none: this node first, then other live ones. */
+/* Chooses the replicas of a partition without a manual assignment: this node first, then other unfenced
+ * brokers. */
 static int32_t *place_replicas(const struct metadata *md, int32_t factor, struct arena *arena)
 {
     int32_t *replicas = arena_array(arena, (size_t)factor, sizeof *replicas);
@@ -445,7 +446,8 @@ void md_local_create_topics(struct metadata *md, struct metadata_new_topic *topi
 
         if (topics[i].error != KAFKA_NONE)
             continue;
-        other = colliding_topic(md_write_image(&write), topics[i].name); /* one of this request */
+        /* with an earlier topic of this request */
+        other = colliding_topic(md_write_image(&write), topics[i].name);
         if (other != NULL)
             refuse_topic(&topics[i].error, &topics[i].error_text, KAFKA_INVALID_TOPIC_EXCEPTION,
                          arena_printf(arena, "Topic '%.*s' collides with existing topic: %s",

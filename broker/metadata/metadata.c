@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 enum pst_status metadata_open(const struct metadata_settings *settings, struct metadata **ret,
                               char **ret_text)
@@ -55,7 +55,8 @@ bool metadata_was_alone(const char *dir, int32_t node_id)
 
     if (asprintf(&path, "%s/" METADATA_DIR_NAME, dir) < 0)
         return false;
-    was_alone = md_log_last_leader(path) == node_id; /* a broker beside controllers never leads the log */
+    /* a broker with controllers is never the leader of this log */
+    was_alone = md_log_last_leader(path) == node_id;
     free(path);
     return was_alone;
 }
@@ -142,7 +143,7 @@ int64_t metadata_seen_offset(const struct metadata *md)
     return atomic_load_explicit(&md->seen_offset, memory_order_relaxed);
 }
 
-/* ---- answers ---- */
+/* ---- completions ---- */
 
 void md_answer(struct metadata *md, struct metadata_intent *intent)
 {
@@ -166,7 +167,7 @@ void md_answer_error(struct metadata *md, struct metadata_intent *intent, int16_
     md_answer(md, intent);
 }
 
-/* ---- the life of this broker ---- */
+/* ---- the broker's registration ---- */
 
 void md_note_directories(struct metadata *md, const struct metadata_registration *registration)
 {
@@ -209,7 +210,7 @@ void metadata_note_cordoned_directories(struct metadata *md, const struct uuid *
     md->provider->note_cordoned_directories(md, directories, count);
 }
 
-/* ---- intents that each provider has of its own ---- */
+/* ---- operations that each provider implements ---- */
 
 void metadata_create_topics(struct metadata *md, struct metadata_new_topic *topics, unsigned count,
                             bool validate_only, struct arena *arena, struct metadata_intent *intent)

@@ -1,11 +1,13 @@
-/* What the cluster is: topics, partitions, configurations, brokers, producer ids.
+/* The cluster metadata: topics, partitions, configurations, brokers and producer ids.
  *
- * Readers use immutable, reference-counted images (image.h).  Writers send intents and are called back once
- * an image holds the change.  Nothing else writes metadata.  The provider here is md_local: one node, the log
- * in "__cluster_metadata-0" in Kafka's KRaft format (README.md).
+ * Readers use immutable, reference-counted images (image/image.h). Writers submit metadata operations and
+ * are called back once an image contains the change. Nothing else writes metadata.
  *
- * Threads: metadata_acquire and metadata_cluster_id from any thread; everything else from the control thread
- * only. */
+ * Two providers implement this interface (see README.md). The local provider serves a standalone broker
+ * and writes its own log, "__cluster_metadata-0", in Kafka's KRaft format. The quorum provider follows the
+ * log of Apache Kafka's KRaft controllers and sends operations to them.
+ *
+ * Thread: control, except for metadata_cluster_id and the functions marked "Any thread". */
 #ifndef PENSTOCK_BROKER_METADATA_METADATA_H
 #define PENSTOCK_BROKER_METADATA_METADATA_H
 
@@ -29,137 +31,148 @@ struct workers;
 
 #define METADATA_DIR_NAME "__cluster_metadata-0"
 
-/* ---- rules of configurations: what names and values are legal belongs to the caller ---- */
+/* ---- config validation: the caller decides which names and values are legal ---- */
 
 struct metadata_config_rules {
     void *arg;
-    /* Checks the settings a resource will have after a change (only those that are set, ascending by name).
-     * KAFKA_NONE, or a code with *ret_text (in the arena) for people. */
+    /* Validates the settings that a resource will have after a change (only explicit settings, sorted by
+     * name). Returns KAFKA_NONE, or an error code with a message in *ret_text, allocated in the arena. */
     int16_t (*check)(void *arg, enum metadata_resource type, struct str name,
                      const struct metadata_config *configs, unsigned count, struct arena *arena,
                      const char **ret_text);
-    /* Whether the config is a list (APPEND and SUBTRACT apply); *ret_default: what it is when not set. */
+    /* Returns true if the config is a list, to which APPEND and SUBTRACT apply. *ret_default receives its
+     * value when it is not set. */
     bool (*is_list)(void *arg, enum metadata_resource type, struct str name, struct arena *arena,
                     struct str *ret_default);
 };
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 #define METADATA_SNAPSHOT_BYTES (20u << 20) /* Kafka's metadata.log.max.record.bytes.between.snapshots */
 
 struct metadata_settings {
     const struct clock *clock;
     const struct file_ops *files;
-    const char *dir;        /* the log directory that holds (or gets) METADATA_DIR_NAME; it must exist */
+    const char *dir;        /* the existing log directory that holds, or will hold, METADATA_DIR_NAME */
     const char *cluster_id; /* as in meta.properties */
     int32_t node_id;
     struct metadata_config_rules rules;
     int32_t default_partitions;         /* num.partitions */
     int16_t default_replication_factor; /* default.replication.factor */
-    /* Whether the log directories take so many new partitions; NULL: always.  Thread: control. */
+    /* Returns true if the log directories have room for this many new partitions. NULL means that they
+     * always do. Thread: control. */
     bool (*has_room)(void *arg, unsigned partition_count);
     void *has_room_arg;
-    int64_t snapshot_bytes; /* log bytes after which a snapshot is written; 0: METADATA_SNAPSHOT_BYTES */
-    /* For a broker beside controllers.  NULL: this node is alone and decides by itself, and what follows is
-     * not looked at. */
+    int64_t snapshot_bytes; /* log bytes between snapshots; 0: METADATA_SNAPSHOT_BYTES */
+    /* Selects the quorum provider. If NULL, the broker is standalone and the remaining fields are ignored. */
     struct peers *peers;
-    struct workers *control; /* images are made and answers given there */
+    struct workers *control; /* builds images and completes operations */
     const struct broker_options *options;
     struct uuid directory; /* directory.id of `dir` */
 };
 
-/* Reads snapshot and log (one written by Apache Kafka as well), cuts a torn tail durably, or writes the first
- * records of a new cluster; begins a new epoch.  Blocks.  The strings of the settings are copied, the rest is
- * borrowed for life.  PST_IO, PST_NOSPACE, PST_DENIED, PST_NOMEM; PST_CORRUPT: damaged before its end;
- * PST_UNSUPPORTED: a record or a feature level we do not know, or more than one voter; PST_INVALID: it
- * belongs to another node.  *ret_text (malloc'ed, may be NULL) says which. */
+/* Loads the metadata. A standalone broker reads its snapshot and log (which Apache Kafka may have
+ * written), truncates a torn tail durably and begins a new epoch; for a new cluster it writes the first
+ * records. A broker with controllers loads its local copy and starts to follow their log. Blocks. The
+ * strings of the settings are copied; everything else is borrowed until metadata_close.
+ *
+ * Errors, with details in *ret_text (may be NULL; the caller frees it):
+ * - PST_CORRUPT: the log is damaged before its end.
+ * - PST_UNSUPPORTED: an unknown record or feature level, or a voter other than this node.
+ * - PST_INVALID: the directory belongs to the other provider, or a setting is invalid.
+ * - PST_IO, PST_NOSPACE, PST_DENIED, PST_NOMEM. */
 MUST_CHECK enum pst_status metadata_open(const struct metadata_settings *settings, struct metadata **ret,
                                          char **ret_text);
-/* The newest image in a directory of a broker alone that has stopped cleanly: then nothing is written.
- * Outcomes as metadata_open. */
+/* Reads the newest image from the directory of a standalone broker. Writes nothing if that broker has shut
+ * down cleanly. Fails like metadata_open. */
 MUST_CHECK enum pst_status metadata_read(const struct metadata_settings *settings,
                                          const struct metadata_image **ret, char **ret_text);
-/* Whether the metadata in this log directory is that of a node which decided by itself, and not our copy of
- * what controllers say.  Before it is opened. */
+/* Returns true if the metadata in this log directory was written by a standalone broker, and is not a copy
+ * of the controllers' metadata. Call it before metadata_open. */
 bool metadata_was_alone(const char *dir, int32_t node_id);
-/* No intent may be on its way.  Nothing more is written; images that are held stay valid.  NULL is fine. */
+/* No operation may be pending. Images that are still held stay valid. Accepts NULL. */
 void metadata_close(struct metadata *md);
 
 const char *metadata_cluster_id(const struct metadata *md);
-/* Any thread.  The newest image, referenced: give it back with metadata_release (image.h).  Never NULL. */
+/* Any thread. Returns a reference to the newest image, never NULL. The caller releases it with
+ * metadata_release (image/image.h). */
 const struct metadata_image *metadata_acquire(struct metadata *md);
 
-/* Any thread.  True: this node decides by itself what the cluster is; false: controllers do. */
+/* Any thread. Returns true for a standalone broker, and false if controllers own the metadata. */
 bool metadata_is_alone(const struct metadata *md);
-/* Any thread.  The number of this registration, by which others tell it from earlier ones of the same node;
- * -1: not registered. */
+/* Any thread. Returns the broker epoch, which distinguishes this registration from earlier ones of the
+ * same node, or -1 if the broker is not registered. */
 int64_t metadata_broker_epoch(const struct metadata *md);
-/* Any thread.  The last record of the log whose change all subscribers have seen; -1: none. */
+/* Any thread. Returns the offset of the last record whose change all subscribers have seen, or -1. */
 int64_t metadata_seen_offset(const struct metadata *md);
-/* Any thread, returns at once.  The directory with this directory.id has failed: others have to lead what it
- * holds. */
+/* Any thread; does not block. Reports that the log directory with this directory.id has failed, so that
+ * other brokers take over the leadership of its partitions. */
 void metadata_note_offline_directory(struct metadata *md, const struct uuid *directory);
-/* Control thread, returns at once.  All directories that get no new replicas, by their directory.id: with
- * none left, this broker gets none. */
+/* Control thread; does not block. Reports all cordoned log directories by their directory.id. They get no
+ * new replicas; if all are cordoned, the broker gets none. */
 void metadata_note_cordoned_directories(struct metadata *md, const struct uuid *directories, unsigned count);
 
-/* ---- following changes ---- */
+/* ---- subscriptions ---- */
 
-/* Control thread, once the image is published and before the intent that changed it is answered.  Must not
- * send intents. */
+/* Called on the control thread after the image is published, and before the operation that changed it
+ * completes. A subscriber must not submit operations. */
 typedef void (*metadata_subscriber)(void *arg, const struct metadata_image *image,
                                     const struct metadata_delta *delta);
 
 #define METADATA_SUBSCRIBERS_MAX 16u
 
-/* PST_FULL: too many. */
+/* Fails with PST_FULL if there are too many subscribers. */
 MUST_CHECK enum pst_status metadata_subscribe(struct metadata *md, metadata_subscriber subscriber, void *arg);
-/* The same for a subscriber that is called before metadata_acquire can return the image.  Mail that it posts
- * is therefore ahead of every request that was checked against this image.  It must be quick. */
+/* Like metadata_subscribe, but the subscriber is called before metadata_acquire can return the image. Mail
+ * that it posts therefore arrives before every request that was checked against this image. The subscriber
+ * must be quick. */
 MUST_CHECK enum pst_status metadata_subscribe_early(struct metadata *md, metadata_subscriber subscriber,
                                                     void *arg);
 
-/* ---- intents ---- */
+/* ---- metadata operations ---- */
 
-/* One change, from the function that asks for it to its answer.  Embedded in a struct of its sender, which
- * keeps it, and everything the function was given, until `done`.
+/* One change to the metadata, from submission to completion. The caller embeds it in a struct of its own,
+ * and keeps that struct and all arguments alive until `done`.
  *
- * Intents are carried out in the order they were sent.  The control thread must not wait for an answer: it
- * may have to apply an image first.  Nor may the sender hold a partition until then, because the control
- * thread deletes one by waiting for its last reference: look it up again in `done`. */
+ * Operations run in the order of submission. The control thread must not block on a completion, because it
+ * may have to apply an image first. The caller must not hold a partition until completion either, because
+ * the control thread deletes a partition by waiting for its last reference. Look the partition up again in
+ * `done`. */
 struct metadata_intent {
-    /* Control thread, exactly once: an image holds the change and all subscribers have seen it, or `error`
-     * says why not.  May be called before the function that sent the intent returns.  May free the intent,
-     * and may send the next one. */
+    /* Called exactly once, on the control thread. Either an image contains the change and all subscribers
+     * have seen it, or `error` says why not. May be called before the submitting function returns. May
+     * free the operation, and may submit the next one. */
     void (*done)(struct metadata_intent *intent);
 
-    /* out, before `done` */
+    /* results, set before `done` */
     int16_t error;          /* KAFKA_NONE, or why nothing was changed (protocol/error_codes.h) */
-    const char *error_text; /* with an error: the reason, static or in the arena the function was given */
+    const char *error_text; /* the error message: static, or in the caller's arena */
 
     /* private to the provider */
     struct list link;
 };
 
-/* Intents about several items answer each by itself, with Kafka's error codes and texts: an item that is
- * refused does not stop the others.  Items that were not refused get the intent's own error.
+/* An operation on several items reports a result for each, with Kafka's error codes and messages. A
+ * rejected item does not stop the others. Items that were not rejected get the operation's own error.
  *
- * A change that cannot be written ends with KAFKA_STORAGE_ERROR; after an input/output error (not: a full
- * disk) the metadata is offline, and every intent fails so until a restart. */
+ * A change that cannot be written fails with KAFKA_STORAGE_ERROR. After an I/O error (but not after a full
+ * disk) the metadata is offline, and every operation fails that way until a restart. */
 
-/* This broker is up: registers it, and it takes the lead of the partitions without a leader that it may lead.
- * The first intent after metadata_open, and the only one of its kind. */
+/* Registers this broker. A standalone broker also becomes the leader of the leaderless partitions that it
+ * may lead. This is the first operation that the broker needs after metadata_open. With controllers it may
+ * be repeated until metadata_unfence. */
 void metadata_register(struct metadata *md, const struct metadata_registration *registration,
                        struct metadata_intent *intent);
 
-/* Clients may be sent here: done when nobody who reads the metadata thinks otherwise.  Due once logs and
- * coordinators are ready to serve. */
+/* Unfences this broker, so that clients may be sent to it. Completes when the metadata shows the broker as
+ * unfenced. Call it once the logs and coordinators are ready to serve. */
 void metadata_unfence(struct metadata *md, struct metadata_intent *intent);
-/* Others take over what we lead: done when nobody counts on us any more, or after timeout_ms, without an
- * error in both cases.  Go on serving until then. */
+/* Controlled shutdown: moves the leadership of this broker's partitions to other brokers. Completes
+ * without an error when the controllers have fenced the broker, or after timeout_ms. The broker keeps
+ * serving until then. */
 void metadata_leave(struct metadata *md, int64_t timeout_ms, struct metadata_intent *intent);
 
-/* What is wrong with a topic's name, in the arena or static; NULL: nothing. */
+/* Returns why a topic name is invalid (static or in the arena), or NULL if it is valid. */
 const char *metadata_topic_name_fault(struct str name, struct arena *arena);
 
 struct metadata_assignment {
@@ -174,40 +187,41 @@ struct metadata_new_topic {
     int32_t partition_count;    /* -1: the default */
     int16_t replication_factor; /* -1: the default */
     const struct metadata_assignment *assignments;
-    int32_t assignment_count; /* 0: placed by us */
+    int32_t assignment_count; /* 0: automatic placement */
     const struct metadata_config *configs;
     int32_t config_count;
-    /* in and out; other than KAFKA_NONE on entry: skipped, the caller has refused it */
+    /* in and out; if not KAFKA_NONE on entry, the caller has rejected the topic and it is skipped */
     int16_t error;
-    const char *error_text; /* in the arena or static, NULL: none */
-    /* out, when error is KAFKA_NONE */
+    const char *error_text; /* static or in the arena; may be NULL */
+    /* out, if error is KAFKA_NONE */
     struct uuid id; /* zero with validate_only */
     int32_t ret_partition_count;
     int16_t ret_replication_factor;
 };
 
-/* Each topic is made whole or refused by itself; names must differ (the caller has refused duplicates). */
+/* Creates or rejects each topic as a whole, independently of the others. The caller has already rejected
+ * duplicate names. */
 void metadata_create_topics(struct metadata *md, struct metadata_new_topic *topics, unsigned count,
                             bool validate_only, struct arena *arena, struct metadata_intent *intent);
 
 struct metadata_deleted_topic {
-    /* in: the name, or when that is null the id */
+    /* in: the name, or the id if the name is null */
     struct str name;
     struct uuid id;
     int16_t error; /* in and out, as above */
     const char *error_text;
 };
 
-/* On success name (in the arena) and id are both set. */
+/* On success, sets both the name (in the arena) and the id. */
 void metadata_delete_topics(struct metadata *md, struct metadata_deleted_topic *topics, unsigned count,
                             struct arena *arena, struct metadata_intent *intent);
 
 struct metadata_more_partitions {
     struct str name;
-    int32_t partition_count; /* wanted in total */
+    int32_t partition_count; /* the new total */
     const struct metadata_assignment
-        *assignments;         /* of the new ones in order; `partition` is not looked at */
-    int32_t assignment_count; /* -1: placed by us */
+        *assignments;         /* for the new partitions, in order; `partition` is ignored */
+    int32_t assignment_count; /* -1: automatic placement */
     int16_t error;            /* in and out, as above */
     const char *error_text;
 };
@@ -215,7 +229,7 @@ struct metadata_more_partitions {
 void metadata_create_partitions(struct metadata *md, struct metadata_more_partitions *topics, unsigned count,
                                 bool validate_only, struct arena *arena, struct metadata_intent *intent);
 
-enum metadata_config_op { /* the numbers of IncrementalAlterConfigs */
+enum metadata_config_op { /* the values of IncrementalAlterConfigs */
                           METADATA_CONFIG_SET = 0,
                           METADATA_CONFIG_DELETE = 1,
                           METADATA_CONFIG_APPEND = 2,
@@ -225,26 +239,27 @@ enum metadata_config_op { /* the numbers of IncrementalAlterConfigs */
 struct metadata_config_change {
     struct str name;
     struct str value; /* null for DELETE */
-    int8_t op;        /* enum metadata_config_op; other values are refused */
+    int8_t op;        /* enum metadata_config_op; other values are rejected */
 };
 
 struct metadata_altered_resource {
     enum metadata_resource type;
-    struct str name; /* topic, node id in decimal, "" for the cluster's default of brokers, group */
+    struct str name; /* a topic, a group, a node id in decimal, or "" for the cluster-wide default */
     const struct metadata_config_change *changes;
     int32_t change_count;
-    bool replace;  /* AlterConfigs: what is not named goes back to its default; every op is SET */
-    bool done;     /* skipped: the caller has altered it by other means */
+    bool replace;  /* AlterConfigs: omitted settings revert to their defaults; every op is SET */
+    bool done;     /* skip this resource: the caller has altered it by other means */
     int16_t error; /* in and out, as above */
     const char *error_text;
 };
 
-#define METADATA_CONFIGS_MAX 1000 /* settings of one resource; Kafka knows about 400 */
+#define METADATA_CONFIGS_MAX 1000 /* settings per resource; Kafka knows about 400 */
 
-/* What is wrong with the changes, whatever the resource is: null values, names that occur twice. */
+/* Checks the rules that apply to every resource type: no null values and no duplicate names. Returns a
+ * Kafka error code. */
 int16_t metadata_changes_fault(const struct metadata_altered_resource *resource, struct arena *arena,
                                const char **ret_text);
-/* Resources must differ (the caller has refused duplicates). */
+/* The caller has already rejected duplicate resources. */
 void metadata_alter_configs(struct metadata *md, struct metadata_altered_resource *resources, unsigned count,
                             bool validate_only, struct arena *arena, struct metadata_intent *intent);
 
@@ -252,12 +267,13 @@ struct metadata_reassignment {
     struct str topic;
     int32_t partition;
     const int32_t *replicas;
-    int32_t replica_count; /* -1: gives up the reassignment under way */
+    int32_t replica_count; /* -1: cancels the reassignment in progress */
     int16_t error;         /* out */
     const char *error_text;
 };
 
-/* No other node would ever catch up: a partition can only stay where it is, or be left to this node alone. */
+/* On a standalone broker no other node would ever catch up, so a partition can only keep its replicas or
+ * be reduced to this node. */
 void metadata_reassign_partitions(struct metadata *md, struct metadata_reassignment *reassignments,
                                   unsigned count, bool allow_factor_change, struct arena *arena,
                                   struct metadata_intent *intent);
@@ -265,10 +281,11 @@ void metadata_reassign_partitions(struct metadata *md, struct metadata_reassignm
 struct metadata_directory_assignment {
     struct uuid topic_id;
     int32_t partition;
-    struct uuid directory; /* directory.id of the one that holds this node's replica */
+    struct uuid directory; /* directory.id of the directory that holds this node's replica */
 };
 
-/* Records where replicas are.  Writes nothing about those whose directory is known, or that were deleted. */
+/* Records the log directories of replicas. Skips replicas that were deleted or whose directory is already
+ * recorded. */
 void metadata_assign_directories(struct metadata *md, const struct metadata_directory_assignment *assignments,
                                  unsigned count, struct metadata_intent *intent);
 
@@ -278,11 +295,11 @@ struct metadata_leader_epoch {
     int32_t leader_epoch;
 };
 
-/* Begins these leader epochs where the metadata only knows earlier ones. */
+/* Begins these leader epochs for the partitions whose epoch in the metadata is lower. */
 void metadata_raise_leader_epochs(struct metadata *md, const struct metadata_leader_epoch *epochs,
                                   unsigned count, struct metadata_intent *intent);
 
-enum metadata_feature_update_type { /* the numbers of UpdateFeatures */
+enum metadata_feature_update_type { /* the values of UpdateFeatures */
                                     METADATA_FEATURE_UPGRADE = 1,
                                     METADATA_FEATURE_SAFE_DOWNGRADE = 2,
                                     METADATA_FEATURE_UNSAFE_DOWNGRADE = 3,
@@ -291,30 +308,31 @@ enum metadata_feature_update_type { /* the numbers of UpdateFeatures */
 struct metadata_feature_update {
     struct str name;
     int16_t level;
-    int8_t type; /* enum metadata_feature_update_type; other values are refused */
+    int8_t type; /* enum metadata_feature_update_type; other values are rejected */
 };
 
-/* All of them or none. */
+/* Applies all updates or none. */
 void metadata_update_features(struct metadata *md, const struct metadata_feature_update *updates,
                               unsigned count, bool validate_only, struct arena *arena,
                               struct metadata_intent *intent);
-/* Forgets a broker that is gone for good. */
+/* Unregisters a broker that has left the cluster permanently. */
 void metadata_unregister_broker(struct metadata *md, int32_t id, struct arena *arena,
                                 struct metadata_intent *intent);
 
 #define METADATA_PRODUCER_ID_BLOCK 1000
 
-/* When done without an error, [*ret_first, *ret_first + METADATA_PRODUCER_ID_BLOCK) is ours for ever. */
+/* On success, this broker permanently owns the ids [*ret_first, *ret_first + METADATA_PRODUCER_ID_BLOCK). */
 void metadata_allocate_producer_ids(struct metadata *md, int64_t *ret_first, struct metadata_intent *intent);
 
-/* ---- housekeeping of the local log ---- */
+/* ---- snapshots and failure ---- */
 
-/* Writes a snapshot of the newest image and drops the log before it.  Blocks.  Intents do it by themselves
- * when the log has grown by snapshot_bytes. */
+/* Writes a snapshot of the newest image and deletes the log before it. Blocks. This also happens
+ * automatically whenever the log has grown by snapshot_bytes. */
 MUST_CHECK enum pst_status metadata_snapshot(struct metadata *md);
-/* Any thread.  Intents fail until a restart: after an input/output error; beside controllers, after something
- * that this version cannot follow, or a failed directory of which they could not be told.  Others lead then
- * what we have led, and the process should end. */
+/* Any thread. Returns true if all operations fail until a restart. On a standalone broker this follows an
+ * I/O error. With controllers it follows metadata that this version cannot apply, or a failed log
+ * directory that could not be reported to them. Other brokers then take over this broker's leaderships,
+ * and the process should exit. */
 bool metadata_is_offline(const struct metadata *md);
 
 #endif

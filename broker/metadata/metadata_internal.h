@@ -1,7 +1,7 @@
-/* What the providers of metadata have in common: the newest image, those who follow it, and answers to
- * intents.  A provider embeds `struct metadata` as its first member.
+/* The state that both metadata providers share: the newest image, its subscribers and the completion of
+ * operations. A provider embeds `struct metadata` as its first member.
  *
- * Thread: control, unless said otherwise. */
+ * Thread: control, unless noted otherwise. */
 #ifndef PENSTOCK_BROKER_METADATA_METADATA_INTERNAL_H
 #define PENSTOCK_BROKER_METADATA_METADATA_INTERNAL_H
 
@@ -13,8 +13,8 @@
 
 #define METADATA_BATCH_BYTES_MAX (8u << 20) /* Kafka's largest metadata batch (KafkaRaftClient) */
 
-/* Intents that each provider carries out in its own way; metadata.h says what they are.  All others change
- * the log itself (md_write_begin), which only md_local can. */
+/* The operations that each provider implements in its own way; metadata.h describes them. All other
+ * operations write the log directly (md_write_begin), which only the local provider can do. */
 struct metadata_provider {
     void (*close)(struct metadata *md);
     bool (*is_offline)(const struct metadata *md);
@@ -42,54 +42,55 @@ struct subscription {
 
 struct metadata {
     const struct metadata_provider *provider;
-    struct metadata_settings settings;        /* strings are ours */
-    int16_t kraft_version;                    /* the log says it, no image does */
-    _Atomic int64_t broker_epoch;             /* -1: not registered.  Any thread reads it. */
+    struct metadata_settings settings;        /* owns its strings */
+    int16_t kraft_version;                    /* from the log; not part of an image */
+    _Atomic int64_t broker_epoch;             /* -1: not registered; read by any thread */
     _Atomic int64_t seen_offset;              /* of the last record whose change all subscribers have seen */
     struct uuid directories[DIRECTORIES_MAX]; /* as registered */
     unsigned directory_count;
-    unsigned cordoned_count; /* md_local: of them, those that get no new replicas */
+    unsigned cordoned_count; /* local provider: how many of them are cordoned */
     struct subscription subscriptions[METADATA_SUBSCRIBERS_MAX];
     unsigned subscription_count;
-    struct list answered;       /* struct metadata_intent whose `done` has not been called yet */
-    bool answering;             /* md_answer is calling them */
-    pthread_mutex_t image_lock; /* a leaf.  Guards `image` until its reference is counted */
+    struct list answered;       /* each struct metadata_intent whose `done` has yet to be called */
+    bool answering;             /* md_answer is draining that list */
+    pthread_mutex_t image_lock; /* a leaf lock; guards `image` until a reference is taken */
     const struct metadata_image *image;
 };
 
-/* The providers.  Parameters and outcomes as metadata_open. */
+/* Open a provider. The parameters and errors are those of metadata_open. */
 MUST_CHECK enum pst_status md_local_open(const struct metadata_settings *settings, struct metadata **ret,
                                          char **ret_text);
 
 MUST_CHECK enum pst_status md_quorum_open(const struct metadata_settings *settings, struct metadata **ret,
                                           char **ret_text);
 
-/* Copies the strings of the settings.  PST_NOMEM: md_end is due all the same. */
+/* Initializes the shared state and copies the strings of the settings. After PST_NOMEM the caller must
+ * still call md_end. */
 MUST_CHECK enum pst_status md_begin(struct metadata *md, const struct metadata_provider *provider,
                                     const struct metadata_settings *settings);
 void md_end(struct metadata *md);
 
-/* Makes change->next the newest image and tells the subscribers. */
+/* Makes change->next the newest image and notifies the subscribers. */
 void md_publish(struct metadata *md, struct image_change *change);
-/* Records up to here have changed nothing that subscribers were not told. */
+/* Records that the subscribers have seen every change up to this offset. */
 void md_note_seen(struct metadata *md, int64_t offset);
 void md_note_directories(struct metadata *md, const struct metadata_registration *registration);
 
-/* An image as records, in batches with a header and a footer. */
+/* The input of md_write_snapshot, which encodes an image as record batches with a header and a footer. */
 struct snapshot_source {
     const struct metadata_image *image;
     int32_t epoch;
     int16_t kraft_version;
-    struct str voters; /* the KRaftVoters record; with kraft.version 1 */
+    struct str voters; /* the KRaftVoters record, with kraft.version 1 */
     struct record_batch_builder *builder;
 };
 #define SNAPSHOT_BYTES_MAX (1u << 30)
 MUST_CHECK enum pst_status md_write_snapshot(const struct snapshot_source *source, struct buf *out);
 
-/* Calls `done`: the last act of every intent.  An intent that is sent by `done` is answered after it has
- * returned, so that a long chain of intents needs no deep stack. */
+/* Calls `done`; this is the last step of every operation. An operation submitted from inside `done`
+ * completes only after that call has returned, so a long chain of operations needs no deep stack. */
 void md_answer(struct metadata *md, struct metadata_intent *intent);
-/* The same for an intent that writes nothing. */
+/* Sets the operation's result and completes it, for an operation that writes nothing. */
 void md_answer_error(struct metadata *md, struct metadata_intent *intent, int16_t error, const char *text);
 
 #endif

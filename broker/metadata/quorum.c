@@ -32,7 +32,7 @@ void quorum_wait_for(struct md_quorum *quorum, struct quorum_wait *wait)
     quorum_look_at_waiting(quorum);
 }
 
-/* Whether it ends now, in whatever way. */
+/* Returns true if the wait ends now, whether by success, failure or timeout. */
 static bool wait_is_over(struct md_quorum *quorum, struct quorum_wait *wait)
 {
     if (quorum->has_failed) {
@@ -64,7 +64,7 @@ void quorum_look_at_waiting(struct md_quorum *quorum)
 {
     struct quorum_wait *wait;
 
-    while ((wait = find_ended_wait(quorum)) != NULL) /* an answer may change the list */
+    while ((wait = find_ended_wait(quorum)) != NULL) /* a completion may change the list */
         end_wait(quorum, wait);
 }
 
@@ -111,7 +111,8 @@ static int16_t served_max(struct str feature)
     return 0;
 }
 
-/* Features that are on and not served here; fills quorum->text. */
+/* Returns true if the cluster uses feature levels that this broker does not support, and explains them in
+ * quorum->text. */
 static bool has_foreign_features(struct md_quorum *quorum)
 {
     const struct metadata_image *image = quorum->md.image;
@@ -162,7 +163,8 @@ static bool registration_is_over(struct md_quorum *quorum, struct quorum_wait *w
         broker = own_registration(quorum);
         return quorum->is_caught_up && broker != NULL && broker->fenced;
     }
-    /* The controllers do not say which feature keeps us out: the image does, as soon as it has them. */
+    /* The controllers do not say which feature is unsupported. Wait for the first image with features,
+     * which shows it. */
     if (news->error == KAFKA_UNSUPPORTED_VERSION && metadata_feature_count(quorum->md.image) == 0)
         return false;
     wait->error = news->error;
@@ -216,7 +218,8 @@ static void quorum_register(struct metadata *md, const struct metadata_registrat
                              ? -1
                              : incarnation_dead_epoch(quorum->copy_dir, &registration->lock);
 
-    /* Only one start tries: each attempt prolongs the session that a new incarnation waits for. */
+    /* Only one start tries to fence the predecessor, because each attempt prolongs the session that the
+     * new incarnation must wait out. */
     if (dead_epoch >= 0)
         incarnation_forget(md->settings.files, quorum->copy_dir);
     quorum->lock = registration->lock;
@@ -241,7 +244,7 @@ void quorum_look_at_fencing(struct md_quorum *quorum)
     const struct metadata_broker *broker = own_registration(quorum);
     bool had_clients = quorum->has_clients;
 
-    if (quorum->unfencing.intent == NULL) /* what is read here happened in the life before this start */
+    if (quorum->unfencing.intent == NULL) /* these records describe the previous incarnation */
         return;
     quorum->has_clients = broker != NULL && !broker->fenced;
     if (!had_clients || quorum->has_clients || quorum->leaving != NULL || quorum->has_failed)
@@ -300,7 +303,7 @@ static void quorum_note_cordoned_directories(struct metadata *md, const struct u
     member_note_cordoned(md_quorum_of(md)->member, directories, count);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void run_faulty(struct worker_job *job)
 {
@@ -329,7 +332,7 @@ static bool quorum_is_offline(const struct metadata *md)
     return CONTAINER_OF(md, const struct md_quorum, md)->has_failed;
 }
 
-/* Only controllers begin epochs. */
+/* Does nothing: only the controllers begin leader epochs. */
 static void quorum_raise_leader_epochs(struct metadata *md, const struct metadata_leader_epoch *epochs,
                                        unsigned count, struct metadata_intent *intent)
 {
@@ -343,7 +346,7 @@ static void quorum_close(struct metadata *md)
     struct md_quorum *quorum = md_quorum_of(md);
     enum pst_status status = PST_OK;
 
-    /* others still use the reactor's heap of timers */
+    /* other modules still use the reactor's timer heap */
     reactor_disarm(peers_reactor(md->settings.peers), &quorum->timer);
     observer_free(quorum->observer);
     member_free(quorum->member);
@@ -377,7 +380,7 @@ static void start_ticking(void *arg)
     on_quorum_timer(&((struct md_quorum *)arg)->timer);
 }
 
-/* The network comes last: nothing is asked when the disk has failed. */
+/* This step comes last, so that no request is sent if the disk has failed. */
 static enum pst_status join_quorum(struct md_quorum *quorum, char *reason)
 {
     const struct metadata_settings *settings = &quorum->md.settings;

@@ -1,7 +1,7 @@
-/* The inside of the provider beside controllers: what the log of the controllers says becomes images, and
- * intents become requests to them.
+/* Internals of the quorum provider, which serves a broker with KRaft controllers. It builds images from
+ * the controllers' log, and sends operations to the controllers as requests.
  *
- * Thread: control, unless said otherwise. */
+ * Thread: control, unless noted otherwise. */
 #ifndef PENSTOCK_BROKER_METADATA_QUORUM_H
 #define PENSTOCK_BROKER_METADATA_QUORUM_H
 
@@ -13,31 +13,32 @@
 
 struct md_quorum;
 
-/* An intent that controllers have carried out, until our image says so, too. */
+/* An operation that waits until the local image shows what the controllers have done. */
 struct quorum_wait {
     struct list link;
     struct metadata_intent *intent;
-    /* Sets `error` and `text` where it has failed. */
+    /* Returns true if the wait is over. Sets `error` and `text` if the operation has failed. */
     bool (*is_over)(struct md_quorum *quorum, struct quorum_wait *wait);
-    void (*release)(struct quorum_wait *wait); /* before the answer.  NULL: nothing to free */
-    int64_t until_us;                          /* then it is answered all the same; INT64_MAX: never */
+    void (*release)(struct quorum_wait *wait); /* called before the completion; may be NULL */
+    /* the operation completes anyway at this time; INT64_MAX: never */
+    int64_t until_us;
     int16_t error;
     const char *text;
 };
 
-/* What the observer has read and the control thread has not yet. */
+/* Data that the observer has fetched and the control thread has not applied yet. */
 struct quorum_feed {
-    pthread_mutex_t lock; /* a leaf */
+    pthread_mutex_t lock; /* a leaf lock */
     struct list batches;  /* struct tail_batch */
     size_t batch_bytes;
-    bool has_snapshot; /* which comes first */
+    bool has_snapshot; /* the snapshot is applied before the batches */
     struct snapshot_id snapshot;
     struct buf content;
-    bool is_queued; /* the job */
+    bool is_queued; /* `job` is queued */
     struct worker_job job;
 };
 
-/* What the peers' thread tells the control thread, once each. */
+/* Events that the peers thread sends to the control thread. Each job is queued at most once at a time. */
 struct quorum_news {
     struct worker_job registered;
     int16_t error;
@@ -58,26 +59,26 @@ struct md_quorum {
     struct member *member;
     struct quorum_feed feed;
     struct quorum_news news;
-    struct timer timer; /* the peers': a tick each second */
+    struct timer timer; /* on the peers thread: ticks every second */
 
     struct replay replay;
-    bool is_changing;           /* replay.change has begun, on top of md.image */
-    struct snapshot_id applied; /* behind the last record that the image contains */
-    char *copy_dir;             /* of the image on disk */
-    int64_t copied_offset;      /* how far that goes */
-    int64_t grown_bytes;        /* records since then */
+    bool is_changing;           /* replay.change has begun on top of md.image */
+    struct snapshot_id applied; /* the position after the last record in the image */
+    char *copy_dir;             /* the directory of the local copy, a snapshot of the image */
+    int64_t copied_offset;      /* the end offset of that copy */
+    int64_t grown_bytes;        /* bytes of records applied since that copy */
 
     struct list waiting; /* struct quorum_wait */
     _Atomic unsigned waiting_count;
     struct quorum_wait registering, unfencing;
     struct metadata_intent *leaving;
-    bool has_answer;   /* news.error and what follows are there */
-    bool is_caught_up; /* the controllers know that we have seen our own registration */
-    bool has_clients;  /* as the last image said */
+    bool has_answer;   /* the registration has ended; `events` has its result */
+    bool is_caught_up; /* the controllers know that this broker has seen its own registration */
+    bool has_clients;  /* according to the last image */
     struct stat lock;  /* as in the registration */
     _Atomic bool has_failed;
-    bool has_ended;           /* nobody waits for anything any more */
-    char text[MD_REASON_MAX]; /* why it has failed */
+    bool has_ended;           /* the broker has left, so all waits end */
+    char text[MD_REASON_MAX]; /* why the provider has failed */
 };
 
 static inline struct md_quorum *md_quorum_of(struct metadata *md)
@@ -87,28 +88,30 @@ static inline struct md_quorum *md_quorum_of(struct metadata *md)
 
 /* ---- quorum.c ---- */
 
-/* Answers the intent when the image says so, or time is up. */
+/* Completes the operation when the image shows its result or its time is up. */
 void quorum_wait_for(struct md_quorum *quorum, struct quorum_wait *wait);
-/* Nothing of the log can be applied any more: others take over what we lead, and all intents fail. */
+/* Marks the provider as failed because the log can no longer be applied. Other brokers take over the
+ * leaderships, and all operations fail. */
 void quorum_fail(struct md_quorum *quorum, const char *reason);
-/* The image is new: where controllers have fenced us without being asked, they hear at once that we live. */
+/* Call it after each new image. If the controllers have fenced this broker unexpectedly, sends a heartbeat
+ * at once. */
 void quorum_look_at_fencing(struct md_quorum *quorum);
-/* The image is new, or time has passed. */
+/* Completes the waits that are over. Call it after each new image, and as time passes. */
 void quorum_look_at_waiting(struct md_quorum *quorum);
 
 /* ---- quorum_feed.c: from the observer to images ---- */
 
 void quorum_feed_init(struct md_quorum *quorum);
 void quorum_feed_free(struct md_quorum *quorum);
-/* The image on disk, or an empty one. */
+/* Loads the local copy of the image, or starts with an empty image. */
 MUST_CHECK enum pst_status quorum_load_copy(struct md_quorum *quorum, char *reason);
 MUST_CHECK enum pst_status quorum_save_copy(struct metadata *md);
-/* For the observer's settings; peers' thread. */
+/* The observer's callbacks. Thread: peers. */
 bool quorum_has_room(void *arg);
 void quorum_take_batches(void *arg, struct list *batches);
 void quorum_take_snapshot(void *arg, struct snapshot_id id, struct buf *content);
 
-/* ---- quorum_requests.c: intents that are requests ---- */
+/* ---- quorum_requests.c: operations that are requests to the controllers ---- */
 
 void quorum_create_topics(struct metadata *md, struct metadata_new_topic *topics, unsigned count,
                           bool validate_only, struct arena *arena, struct metadata_intent *intent);

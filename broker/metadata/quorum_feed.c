@@ -9,10 +9,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define FEED_BYTES_MAX (64u << 20) /* then the observer waits */
+#define FEED_BYTES_MAX (64u << 20) /* above this the observer pauses */
 #define COPY_DIR_MODE  0755
 
-/* ---- the copy on disk: a snapshot, which saves a restart from fetching one ---- */
+/* ---- the local copy: a snapshot on disk, so that a restart need not fetch one ---- */
 
 static enum pst_status find_copy(const char *dir, struct snapshot_id *ret)
 {
@@ -55,7 +55,7 @@ enum pst_status quorum_save_copy(struct metadata *md)
     return status;
 }
 
-/* ---- records into images ---- */
+/* ---- applying records ---- */
 
 static enum pst_status begin_quorum_change(struct md_quorum *quorum)
 {
@@ -88,7 +88,7 @@ static enum pst_status publish_quorum_change(struct md_quorum *quorum)
     return status;
 }
 
-/* A metadata transaction begins: what came before it is seen first. */
+/* A metadata transaction begins, so publish the changes before it. */
 static enum pst_status settle_quorum_change(struct replay *replay)
 {
     struct md_quorum *quorum = replay->arg;
@@ -121,19 +121,20 @@ static enum pst_status read_quorum_batch(void *arg, const void *batch, const str
     return replay_batch(arg, batch, info, from_snapshot, reason);
 }
 
-/* The image becomes what the snapshot says. */
+/* Replaces the image with the snapshot's content. */
 static enum pst_status apply_snapshot(struct md_quorum *quorum, struct snapshot_id id, struct buf *content,
                                       char *reason)
 {
     enum pst_status status;
 
-    /* The controllers have lost the history that the copy on disk is from.  It would pass for the newest one.
-     */
+    /* The controllers have lost the history from which the local copy was made. Delete the copy, or it
+     * would be taken for the newest snapshot. */
     if (id.offset < quorum->copied_offset) {
         snapshot_file_drop_older(quorum->md.settings.files, quorum->copy_dir, quorum->copied_offset + 1);
         quorum->copied_offset = -1;
     }
-    image_change_end(&quorum->replay.change); /* perhaps of a transaction that the snapshot has passed */
+    /* may hold an open transaction, which the snapshot supersedes */
+    image_change_end(&quorum->replay.change);
     quorum->is_changing = false;
     quorum->replay.in_transaction = false;
     status = begin_quorum_change(quorum);
@@ -145,7 +146,7 @@ static enum pst_status apply_snapshot(struct md_quorum *quorum, struct snapshot_
     if (status != PST_OK)
         return status;
     quorum->applied = id;
-    quorum->replay.applied++; /* also an empty one changes something */
+    quorum->replay.applied++; /* even an empty snapshot is a change */
     return publish_quorum_change(quorum);
 }
 
@@ -200,7 +201,7 @@ static void feed_control(struct worker_job *job)
     quorum_look_at_waiting(quorum);
 }
 
-/* ---- from the peers' thread ---- */
+/* ---- called on the peers thread ---- */
 
 bool quorum_has_room(void *arg)
 {
@@ -213,7 +214,7 @@ bool quorum_has_room(void *arg)
     return has_room;
 }
 
-/* The lock is held. */
+/* The caller holds feed.lock. */
 static void queue_feed(struct md_quorum *quorum)
 {
     if (!quorum->feed.is_queued)
@@ -244,7 +245,7 @@ void quorum_take_snapshot(void *arg, struct snapshot_id id, struct buf *content)
     struct quorum_feed *feed = &quorum->feed;
 
     pthread_mutex_lock(&feed->lock);
-    tail_batches_free(&feed->batches); /* they are older */
+    tail_batches_free(&feed->batches); /* the snapshot supersedes them */
     feed->batch_bytes = 0;
     buf_free(&feed->content);
     feed->content = *content;
@@ -255,7 +256,7 @@ void quorum_take_snapshot(void *arg, struct snapshot_id id, struct buf *content)
     *content = (struct buf){0};
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 void quorum_feed_init(struct md_quorum *quorum)
 {

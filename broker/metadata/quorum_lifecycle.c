@@ -11,21 +11,23 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define REGISTRATION_VERSION  4       /* older ones leave out features whose minimum is 0 */
-#define HEARTBEAT_VERSION_MIN 1       /* has offline directories */
-#define HEARTBEAT_VERSION_MAX 2       /* has cordoned directories: Kafka 4.3 */
-#define AGAIN_US              1000000 /* after a refused registration */
-#define HASTY_BEAT_US         50000   /* while something depends on the answer */
-#define LINGER_US             200000 /* the others read within milliseconds who leads now; until then they ask us */
-#define LEAVING_SILENCE_US    5000000 /* without an answer: nobody is there to let us go */
+#define REGISTRATION_VERSION  4       /* older versions omit features whose minimum level is 0 */
+#define HEARTBEAT_VERSION_MIN 1       /* adds offline directories */
+#define HEARTBEAT_VERSION_MAX 2       /* adds cordoned directories (Kafka 4.3) */
+#define AGAIN_US              1000000 /* the backoff after a rejected registration */
+#define HASTY_BEAT_US         50000   /* the heartbeat interval while catching up or shutting down */
+/* other brokers learn of the new leaders within milliseconds, and send requests here until then */
+#define LINGER_US             200000
+/* stop waiting for a controlled shutdown after this long without a response */
+#define LEAVING_SILENCE_US    5000000
 #define MEMBER_TEXT_BYTES     400u
 
 enum member_stage {
     MEMBER_OUTSIDE,
     MEMBER_REGISTERING,
     MEMBER_IN,
-    MEMBER_LINGERING, /* it leads nothing any more */
-    MEMBER_GONE,      /* nothing is sent any more */
+    MEMBER_LINGERING, /* leads no partition any more */
+    MEMBER_GONE,      /* sends no more requests */
 };
 
 struct member {
@@ -33,12 +35,12 @@ struct member {
     enum member_stage stage;
     struct timer timer;
     struct peer_request request; /* one at a time */
-    bool is_asking;              /* it is under way */
-    bool has_news;               /* the next heartbeat is due as soon as it has ended */
+    bool is_asking;              /* `request` is in flight */
+    bool has_news;               /* send the next heartbeat as soon as `request` has ended */
 
     const struct metadata_registration *registration;
     struct uuid incarnation;
-    int64_t dead_epoch; /* of a predecessor that is still to be fenced; -1: none */
+    int64_t dead_epoch; /* of a predecessor that has yet to be fenced; -1: none */
     struct broker_registration_request_listener *listeners;
     struct broker_registration_request_feature *features;
     struct broker_registration_request registration_body;
@@ -48,24 +50,25 @@ struct member {
 
     struct broker_heartbeat_request heartbeat;
     int64_t epoch;
-    bool is_caught_up; /* controllers know that we have seen our own registration */
+    bool is_caught_up; /* the controllers know that this broker has seen its own registration */
     bool wants_clients;
-    bool has_clients; /* as the last heartbeat's answer said */
+    bool has_clients; /* according to the last heartbeat response */
     bool is_leaving;
     bool is_faulty; /* on_fault was called */
     int64_t leave_by_us;
-    int64_t heard_us; /* when controllers have last answered, or leaving has begun */
-    int16_t refused;  /* the last heartbeat, with this error */
+    int64_t heard_us; /* the time of the last response, or of the start of the shutdown */
+    int16_t refused;  /* the error of the last heartbeat */
     struct uuid offline[DIRECTORIES_MAX];
     unsigned offline_count;
-    unsigned offline_told; /* of them, controllers know these */
-    unsigned offline_sent; /* in the heartbeat that is under way */
+    unsigned offline_told; /* how many of them the controllers have acknowledged */
+    unsigned offline_sent; /* how many of them the heartbeat in flight reports */
     int64_t offline_tell_by_us;
     struct uuid cordoned[DIRECTORIES_MAX];
     unsigned cordoned_count;
 };
 
-/* What is served here.  A feature that is finalized above 0 and missing here keeps us out. */
+/* The supported features. The controllers reject the registration if a feature that is missing here is
+ * finalized above level 0. */
 static const struct served_level served_levels[] = {
     {"metadata.version", METADATA_VERSION_MIN, METADATA_VERSION_MAX},
     {"kraft.version", 0, 1},
@@ -108,7 +111,7 @@ static void end_registration(struct member *member, int16_t error, int64_t epoch
     member->settings.on_registered(member->settings.arg, error, member->text, epoch);
 }
 
-/* An answer that may be another one in a second. */
+/* Returns true if the registration may succeed on a retry. */
 static bool refusal_may_pass(int16_t error)
 {
     return error == KAFKA_DUPLICATE_BROKER_REGISTRATION || error == KAFKA_REQUEST_TIMED_OUT ||
@@ -137,8 +140,8 @@ static const char *refusal_text(int16_t error)
 
 static void send_heartbeat(struct member *member);
 
-/* Sends one heartbeat under the predecessor's epoch.  It asks for fencing, since no clients are wanted yet.
- * The controllers refuse it if another process has registered since. */
+/* Sends one heartbeat with the predecessor's epoch. The heartbeat asks for fencing, because this broker
+ * has not asked to be unfenced yet. The controllers reject it if another process has registered since. */
 static void fence_predecessor(struct member *member)
 {
     LOG_INFO("cluster.predecessor",
@@ -200,13 +203,13 @@ static void send_registration(struct member *member)
     peers_ask_controller(member->settings.peers, LINE_HEARTBEATS, &member->request);
 }
 
-/* False: out of memory. */
+/* Returns false if out of memory. */
 static bool fill_registration(struct member *member)
 {
     const struct metadata_registration *from = member->registration;
     struct broker_registration_request *body = &member->registration_body;
 
-    free(member->listeners); /* of an earlier registration */
+    free(member->listeners); /* from an earlier registration */
     free(member->features);
     member->listeners = calloc(from->endpoint_count + 1, sizeof *member->listeners);
     member->features = calloc(SERVED_LEVELS, sizeof *member->features);
@@ -248,7 +251,7 @@ static void begin_registration(void *arg)
     member->is_caught_up = false;
     reactor_disarm(reactor_of(member), &member->timer);
     if (fill_registration(member)) {
-        if (!member->is_asking) /* else after the heartbeat */
+        if (!member->is_asking) /* otherwise it is sent when the heartbeat has ended */
             send_registration(member);
         return;
     }
@@ -300,7 +303,7 @@ static void take_broker_heartbeat(struct member *member, const struct broker_hea
         member->stage = MEMBER_LINGERING;
 }
 
-/* Whether it is of no use to wait until the controllers let us go. */
+/* Returns true if there is no point in waiting for the controllers to finish the controlled shutdown. */
 static bool must_leave(const struct member *member)
 {
     int64_t now_us = reactor_now_us(reactor_of(member));
@@ -316,9 +319,9 @@ static void note_heartbeat(struct peer_request *request, link_err_t error, const
     struct member *member = CONTAINER_OF(request, struct member, request);
     int64_t pause_us = member->settings.options->broker_heartbeat_interval_ms * 1000;
 
-    (void)text; /* the line has said it */
+    (void)text; /* the connection has logged it */
     member->is_asking = false;
-    if (member->stage == MEMBER_REGISTERING) { /* the heartbeat was that of an earlier incarnation */
+    if (member->stage == MEMBER_REGISTERING) { /* the heartbeat belonged to an earlier incarnation */
         arm_member(member, 0);
         return;
     }
@@ -366,7 +369,7 @@ static void send_heartbeat(struct member *member)
     body->offline_log_dirs = member->offline;
     body->offline_log_dirs_count = (int32_t)member->offline_count;
     member->offline_sent = member->offline_count;
-    if (member->is_caught_up) { /* else null: not said */
+    if (member->is_caught_up) { /* otherwise null, which means not reported */
         body->cordoned_log_dirs = member->cordoned;
         body->cordoned_log_dirs_count = (int32_t)member->cordoned_count;
     }
@@ -392,7 +395,7 @@ static void on_member_timer(struct timer *timer)
         finish_leaving(member);
 }
 
-/* What we have to say has changed. */
+/* Sends the next heartbeat as soon as possible, because its content has changed. */
 static void hurry(struct member *member)
 {
     if (member->stage != MEMBER_IN)
@@ -403,7 +406,7 @@ static void hurry(struct member *member)
         arm_member(member, 0);
 }
 
-/* ---- wishes ---- */
+/* ---- calls from other threads ---- */
 
 void member_register(struct member *member, const struct metadata_registration *registration,
                      int64_t dead_epoch)
@@ -450,7 +453,7 @@ static void begin_leaving(void *arg)
         hurry(member);
     } else if (member->stage != MEMBER_REGISTERING || !member->is_asking) {
         finish_leaving(member);
-    } /* else the answer is awaited: we may be registered by then */
+    } /* otherwise wait for the response, since the registration may succeed */
 }
 
 void member_leave(struct member *member, int64_t timeout_ms)
@@ -529,7 +532,7 @@ void member_note_cordoned(struct member *member, const struct uuid *directories,
     reactor_post(reactor_of(member), &notice->mail);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct member *member_new(const struct member_settings *settings)
 {

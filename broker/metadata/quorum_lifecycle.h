@@ -1,7 +1,8 @@
-/* The place of this broker in the cluster: it registers, says every two seconds that it is there, and leaves
- * in good order.
+/* The broker's lifecycle in the cluster: registration, heartbeats (every broker.heartbeat.interval.ms) and
+ * controlled shutdown.
  *
- * Thread: the peers', where the settings' functions are called.  Functions here are for any other. */
+ * Thread: the state belongs to the peers thread, which also runs the callbacks. Call the functions below
+ * from any other thread. */
 #ifndef PENSTOCK_BROKER_METADATA_QUORUM_LIFECYCLE_H
 #define PENSTOCK_BROKER_METADATA_QUORUM_LIFECYCLE_H
 
@@ -18,21 +19,22 @@ struct member_settings {
     int32_t node_id;
 
     void *arg;
-    /* The last record whose change everybody here has seen.  Controllers wait for it before they count on
-     * us, and before others may leave. */
+    /* Returns the offset of the last record whose change all local subscribers have seen. The controllers
+     * wait for this offset before they unfence this broker, and before they let another broker shut down. */
     int64_t (*applied_offset)(void *arg);
-    /* The registration has ended.  error: KAFKA_NONE, and the epoch; else `text` says why. */
+    /* The registration has ended. On success `error` is KAFKA_NONE and `epoch` is the broker epoch;
+     * otherwise `text` says why it failed. */
     void (*on_registered)(void *arg, int16_t error, const char *text, int64_t epoch);
-    /* The controllers know that we have seen our own registration, and fenced us: others lead what an earlier
-     * process has led. */
+    /* The controllers know that this broker has seen its own registration. It is fenced, and other brokers
+     * lead the partitions that its previous process led. */
     void (*on_caught_up)(void *arg);
-    /* Controllers could not be told of a failed directory within log.dir.failure.timeout.ms.  Once. */
+    /* A failed log directory could not be reported within log.dir.failure.timeout.ms. Called at most once. */
     void (*on_fault)(void *arg, const char *text);
-    /* Nobody counts on us any more, or the time is up. */
+    /* The controlled shutdown has finished or timed out. */
     void (*on_left)(void *arg);
 };
 
-/* The feature levels that this broker serves, as it tells controllers. */
+/* The feature levels that this broker supports and reports to the controllers. */
 struct served_level {
     const char *name;
     int16_t min;
@@ -40,25 +42,27 @@ struct served_level {
 };
 const struct served_level *member_served_levels(unsigned *ret_count);
 
-struct member *member_new(const struct member_settings *settings); /* NULL: out of memory */
-void member_free(struct member *member);                           /* after peers_stop.  NULL is fine */
+struct member *member_new(const struct member_settings *settings); /* NULL if out of memory */
+void member_free(struct member *member);                           /* after peers_stop; accepts NULL */
 
-/* Registers a new incarnation.  Tries until initial.broker.registration.timeout.ms has passed.  The
- * registration is borrowed until on_registered.  May be repeated after on_caught_up, but not after
- * member_unfence.  dead_epoch: the broker epoch of a predecessor that is provably dead, or -1.  If its
- * session still lasts, it is fenced, so that other brokers take over at once.
- */
+/* Registers a new incarnation, and retries until initial.broker.registration.timeout.ms has passed.
+ * `registration` is borrowed until on_registered. The call may be repeated after on_caught_up, but not
+ * after member_unfence.
+ *
+ * `dead_epoch` is the broker epoch of a predecessor that is provably dead, or -1. If the predecessor's
+ * session still lasts, it is fenced, so that other brokers take over at once. */
 void member_register(struct member *member, const struct metadata_registration *registration,
                      int64_t dead_epoch);
-/* Asks for clients, and for partitions to lead. */
+/* Asks the controllers to unfence this broker, so that it gets clients and leaderships. */
 void member_unfence(struct member *member);
-/* Gives up all that it leads, at once, and goes on saying so. */
+/* Gives up all leaderships at once. All further heartbeats ask to be fenced. */
 void member_fence(struct member *member);
-/* Controlled shutdown: the controllers move leadership away, and fence this broker once all others know. */
+/* Controlled shutdown: the controllers move the leaderships away, and fence this broker once all other
+ * brokers have seen that. */
 void member_leave(struct member *member, int64_t timeout_ms);
 void member_note_offline(struct member *member, const struct uuid *directory);
-/* All directories that get no new replicas, up to DIRECTORIES_MAX: controllers are told once they know that
- * we have seen our own registration, since our settings may be in the metadata. */
+/* Sets all cordoned directories, at most DIRECTORIES_MAX. Heartbeats report them only after the broker has
+ * caught up with its own registration, because the setting may be stored in the metadata. */
 void member_note_cordoned(struct member *member, const struct uuid *directories, unsigned count);
 
 #endif

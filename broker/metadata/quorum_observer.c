@@ -14,14 +14,14 @@
 #include <stdlib.h>
 
 #define FETCH_VERSION_MIN      17 /* Kafka 3.9 */
-#define FETCH_VERSION_MAX      18 /* Kafka 4.1: the response comes as soon as records are committed */
+#define FETCH_VERSION_MAX      18 /* Kafka 4.1: responds as soon as records are committed */
 #define FETCH_SNAPSHOT_VERSION 1
 #define SNAPSHOT_PART_BYTES    (1 << 20)
 #define SNAPSHOT_MAX           (1u << 30)
-#define PAUSE_US               100000  /* before the next controller is asked, and while there is no room */
-#define DEAF_US                1000000 /* how long a leader that has not answered is left alone */
+#define PAUSE_US               100000  /* before trying the next controller, and while the feed is full */
+#define DEAF_US                1000000 /* how long to avoid a leader that has not responded */
 #define SILENCE_COMPLAINT_US   10000000
-#define UNUSABLE_ROUNDS        3 /* through all controllers, before the start fails */
+#define UNUSABLE_ROUNDS        3 /* rounds over all controllers before the start fails */
 
 struct observer {
     struct observer_settings settings;
@@ -29,31 +29,32 @@ struct observer {
     unsigned next_bootstrap;
     struct quorum_tail tail;
     struct peer_line *line;
-    char host[TAIL_HOST_BYTES]; /* where the line goes */
+    char host[TAIL_HOST_BYTES]; /* the connection's current target */
     uint16_t port;
-    bool has_read;           /* since the start */
-    unsigned unusable_count; /* responses in a row that this broker cannot use */
-    int32_t
-        deaf_epoch; /* whose leader has not answered; others may name it until they have elected the next */
+    bool has_read;           /* a Fetch has succeeded since the start */
+    unsigned unusable_count; /* consecutive responses that this broker cannot use */
+    /* the leader of this epoch has not responded; other controllers may name it until the next
+     * election */
+    int32_t deaf_epoch;
     int64_t deaf_until_us;
-    bool leads; /* that controller, as far as we know */
+    bool leads; /* the target is the quorum leader, as far as this broker knows */
     struct timer timer;
     int64_t silent_since_us; /* 0: not silent */
     int64_t complained_us;
-    _Atomic int64_t heard_us; /* these two are for other threads */
+    _Atomic int64_t heard_us; /* other threads read these two fields */
     _Atomic int64_t high_watermark;
 
     struct peer_request request; /* one at a time */
     struct tail_question question;
-    bool is_no_voter; /* the check of our node.id is over */
+    bool is_no_voter; /* this broker's node.id was checked against the voters */
     struct describe_quorum_request voters_request;
     struct describe_quorum_request_topic_data voters_topic;
     struct describe_quorum_request_partition_data voters_partition;
     struct fetch_snapshot_request snapshot_request;
     struct fetch_snapshot_request_topic_snapshot snapshot_topic;
     struct fetch_snapshot_request_partition_snapshot snapshot_part;
-    struct snapshot_id snapshot; /* that is being fetched */
-    struct buf content;          /* of it, so far */
+    struct snapshot_id snapshot; /* the snapshot being fetched */
+    struct buf content;          /* its bytes so far */
 };
 
 static void ask_for_records(struct observer *observer);
@@ -63,7 +64,7 @@ static int64_t observer_now_us(const struct observer *observer)
     return reactor_now_us(peers_reactor(observer->settings.peers));
 }
 
-/* ---- whom to ask ---- */
+/* ---- choosing a controller ---- */
 
 static void aim_observer(struct observer *observer, const char *host, uint16_t port)
 {
@@ -86,7 +87,7 @@ static void on_observer_timer(struct timer *timer)
     ask_for_records(CONTAINER_OF(timer, struct observer, timer));
 }
 
-/* Whether this is the address of a leader that has not answered just now. */
+/* Returns true if this is the address of a leader that has just failed to respond. */
 static bool is_deaf(const struct observer *observer, const char *host, uint16_t port)
 {
     const struct quorum_tail *tail = &observer->tail;
@@ -148,16 +149,16 @@ static void note_no_answer(struct observer *observer, const char *text)
     try_next_controller(observer, text);
 }
 
-/* The controller is too old, belongs to another cluster, or has sent damaged records.  A broker that has read
- * metadata goes on with what it knows, and keeps asking.  A start fails once no controller has anything else
- * to say. */
+/* The controller is too old, belongs to another cluster, or has sent damaged records. A broker that has
+ * already read metadata continues with it and keeps trying. A starting broker fails once all controllers
+ * have been unusable for several rounds. */
 static void skip_unusable_controller(struct observer *observer, const char *why)
 {
     if (++observer->unusable_count >= UNUSABLE_ROUNDS * observer->bootstrap.count && !observer->has_read) {
         observer->settings.on_fault(observer->settings.arg, why);
         return;
     }
-    if (observer->leads) { /* requests must not reach what now listens at its address */
+    if (observer->leads) { /* requests must not reach the process that now listens at this address */
         LOG_ERROR("metadata.controller.unusable", "address=%s:%u reason=\"%s\"", observer->host,
                   observer->port, why);
         peers_set_controller(observer->settings.peers, -1, NULL, 0);
@@ -182,10 +183,11 @@ static void note_leading(struct observer *observer)
     peers_set_controller(observer->settings.peers, observer->tail.leader_id, observer->host, observer->port);
 }
 
-/* ---- our node.id ---- */
+/* ---- checking this broker's node.id ---- */
 
-/* The leader takes a Fetch with a voter's id for that voter's acknowledgement.  So the voters are looked at
- * before the first Fetch that carries the leader's epoch; those with epoch 0 only find the leader. */
+/* The leader treats a Fetch with a voter's id as that voter's acknowledgement. The observer therefore
+ * checks the voters before the first Fetch that carries the leader's epoch. A Fetch with epoch 0 only
+ * discovers the leader. */
 
 static void refuse_node_id(struct observer *observer)
 {
@@ -221,7 +223,7 @@ static void note_voters(struct peer_request *request, link_err_t error, const ch
             return;
         }
     }
-    observer->is_no_voter = true; /* also where the broker's user may not describe the cluster */
+    observer->is_no_voter = true; /* also if the broker's principal may not describe the cluster */
     ask_for_records(observer);
 }
 
@@ -261,7 +263,7 @@ snapshot_part_of(const struct fetch_snapshot_response *answer)
                : NULL;
 }
 
-/* Whatever goes wrong: the answer to the next Fetch says what to do. */
+/* After any error the observer sends a Fetch again, whose response says how to continue. */
 static void note_snapshot_part(struct peer_request *request, link_err_t error, const char *text,
                                const void *response)
 {
@@ -329,7 +331,8 @@ static void ask_for_snapshot(struct observer *observer)
 
 /* ---- records ---- */
 
-/* What we had on disk is of another history: somebody has put back an old copy of the controllers. */
+/* The local copy comes from a different history, because the controllers were restored from an old backup.
+ * Discards it and reads the log from the beginning. */
 static void forget_copy(struct observer *observer)
 {
     struct snapshot_id start = {0, 0};
@@ -420,7 +423,7 @@ static void ask_for_records(struct observer *observer)
     peer_line_send(observer->line, &observer->request);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void begin_observing(void *arg)
 {

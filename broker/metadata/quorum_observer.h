@@ -1,6 +1,6 @@
-/* Reads the metadata log of the controllers, as it grows.
+/* Fetches the controllers' metadata log continuously, as a KRaft observer.
  *
- * Thread: the peers'.  Any but its own may call observer_start; its functions are called there. */
+ * Thread: peers, which also runs the callbacks. Call observer_start from any other thread. */
 #ifndef PENSTOCK_BROKER_METADATA_QUORUM_OBSERVER_H
 #define PENSTOCK_BROKER_METADATA_QUORUM_OBSERVER_H
 
@@ -19,29 +19,31 @@ struct observer_settings {
     struct uuid directory;
 
     void *arg;
-    /* Whether more can be taken; false: asks again in a moment. */
+    /* Returns true if the receiver can take more batches. Otherwise the observer pauses briefly and asks
+     * again. */
     bool (*has_room)(void *arg);
-    /* Committed batches in order (struct tail_batch), at least one: takes them over. */
+    /* Takes ownership of one or more committed batches (struct tail_batch), in order. */
     void (*take_batches)(void *arg, struct list *batches);
-    /* The snapshot replaces everything before it; without content: begin with nothing.  Takes over the
-     * buffer's memory. */
+    /* Takes ownership of the buffer's memory. The snapshot replaces everything before it; an empty buffer
+     * means an empty image. */
     void (*take_snapshot)(void *arg, struct snapshot_id id, struct buf *content);
-    /* Reading has ended for good. */
+    /* The observer has stopped permanently. */
     void (*on_fault)(void *arg, const char *text);
 };
 
-/* Reads on from behind `from`.  PST_INVALID: a setting; PST_NOMEM.  `messages` says why. */
+/* Starts to fetch at the position `from`. Fails with PST_INVALID for a bad setting, which `messages`
+ * explains, or with PST_NOMEM. */
 MUST_CHECK enum pst_status observer_start(const struct observer_settings *settings, struct snapshot_id from,
                                           struct observer **ret, struct buf *messages);
 
 struct observer_progress {
-    int64_t silence_us;     /* since the last usable response of an active controller, or the start */
-    int64_t high_watermark; /* as that response had it */
+    int64_t silence_us;     /* since the active controller's last usable response, or since the start */
+    int64_t high_watermark; /* from that response */
 };
 /* Any thread. */
 struct observer_progress observer_get_progress(const struct observer *observer);
 
-/* After peers_stop.  NULL is fine. */
+/* Call it after peers_stop. Accepts NULL. */
 void observer_free(struct observer *observer);
 
 #endif

@@ -10,21 +10,21 @@
 #include <stdlib.h>
 
 #define REQUEST_MS          30000
-#define IMAGE_US            10000000 /* the image is late then, but the controllers have done it */
+#define IMAGE_US            10000000 /* after this the operation succeeds although the image lags */
 #define CREATE_TOPICS_SENT  7
-#define ASSIGNED_PARTITIONS 2250 /* the most that controllers take at once */
+#define ASSIGNED_PARTITIONS 2250 /* the most that the controllers accept in one request */
 
 static const char no_answer[] = "No controller has answered.";
 
-/* An intent, as a request and then as a wait for the image. */
+/* An operation that first sends a request and then waits for the image. */
 struct quorum_call {
     struct md_quorum *quorum;
     struct peer_request request;
     bool (*is_misdirected)(const void *response);
-    struct worker_job job; /* control: the answer is there */
+    struct worker_job job; /* runs on the control thread when the response has arrived */
     struct quorum_wait wait;
-    void (*next)(struct quorum_call *call); /* control: what follows a good answer */
-    void *memory;                           /* of the body */
+    void (*next)(struct quorum_call *call); /* control thread: the step after a successful response */
+    void *memory;                           /* backs the request body */
 
     union {
         struct {
@@ -41,12 +41,12 @@ struct quorum_call {
             struct assign_replicas_to_dirs_request body;
             const struct metadata_directory_assignment *at;
             unsigned count;
-            unsigned sent; /* of them, in earlier requests and this one */
+            unsigned sent; /* assignments sent so far, including the current request */
         } assign;
     } of;
 };
 
-/* ---- any call ---- */
+/* ---- common to all calls ---- */
 
 static void free_call(struct quorum_wait *wait)
 {
@@ -75,7 +75,7 @@ static void run_call_answered(struct worker_job *job)
         call->next(call);
 }
 
-/* For `answered`: the rest belongs to the control thread. */
+/* Called from a response callback. Hands the call over to the control thread. */
 static void settle_call(struct quorum_call *call, int16_t error, const char *text)
 {
     call->wait.error = error;
@@ -83,7 +83,7 @@ static void settle_call(struct quorum_call *call, int16_t error, const char *tex
     workers_submit(call->quorum->md.settings.control, &call->job);
 }
 
-/* NULL: out of memory, and the intent is answered. */
+/* If out of memory, fails the operation and returns NULL. */
 static struct quorum_call *new_call(struct metadata *md, struct metadata_intent *intent)
 {
     struct quorum_call *call = calloc(1, sizeof *call);
@@ -204,7 +204,7 @@ static void topics_created(struct peer_request *request, link_err_t error, const
                 error == LINK_ERR_NONE ? NULL : no_answer);
 }
 
-/* CreateTopics has an error for each topic only. */
+/* CreateTopics has only per-topic errors. */
 static bool create_is_misdirected(const void *response)
 {
     const struct create_topics_response *answer = response;
@@ -233,7 +233,7 @@ static void wait_for_topics(struct quorum_call *call)
         wait_for_image(call, image_has_topics);
 }
 
-/* False: out of memory. */
+/* Returns false if out of memory. */
 static bool fill_new_topic(const struct metadata_new_topic *from, struct arena *arena,
                            struct create_topics_request_creatable_topic *to)
 {
@@ -301,7 +301,8 @@ void quorum_create_topics(struct metadata *md, struct metadata_new_topic *topics
 
 static void send_assignments(struct quorum_call *call);
 
-/* The first error of the response.  A partition that has moved or is gone is none: the next image says so. */
+/* Returns the first error of the response. A partition that was moved or deleted is no error, because the
+ * next image will show that. */
 static int16_t assignment_error(const struct assign_replicas_to_dirs_response *response)
 {
     for (int32_t d = 0; d < response->directories_count; d++) {
@@ -334,7 +335,7 @@ static void directories_assigned(struct peer_request *request, link_err_t error,
         settle_call(call, code, code == KAFKA_NONE ? NULL : kafka_error_text(code));
 }
 
-/* Whether the image has our replica there, or no such replica. */
+/* Returns true if the image has this broker's replica in that directory, or has no such replica. */
 static bool is_assigned(const struct md_quorum *quorum, const struct metadata_directory_assignment *wish)
 {
     const struct metadata_topic *topic = metadata_topic_find_by_id(quorum->md.image, &wish->topic_id);
@@ -369,7 +370,7 @@ static void go_on_assigning(struct quorum_call *call)
         wait_for_image(call, image_has_directories);
 }
 
-/* One partition of one topic in one directory, many times. */
+/* The arrays of one request. Each assignment has its own directory, topic and partition element. */
 struct assignment_lists {
     struct assign_replicas_to_dirs_request_directory_data directories[ASSIGNED_PARTITIONS];
     struct assign_replicas_to_dirs_request_topic_data topics[ASSIGNED_PARTITIONS];

@@ -1,4 +1,4 @@
-/* How well a broker follows its controllers.  Any thread. */
+/* Reports how closely a broker follows its controllers. Any thread. */
 #ifndef PENSTOCK_BROKER_METADATA_QUORUM_STATE_H
 #define PENSTOCK_BROKER_METADATA_QUORUM_STATE_H
 
@@ -7,14 +7,14 @@
 struct metadata;
 
 struct quorum_state {
-    int64_t silence_us;  /* since an active controller last sent a usable Fetch response */
-    int64_t lag_records; /* committed, as far as this broker knows, and not applied yet */
+    int64_t silence_us;  /* since the active controller's last usable Fetch response */
+    int64_t lag_records; /* records known to be committed but not yet applied */
 };
 
-/* All zero for a single node. */
+/* Returns zeros for a standalone broker. */
 struct quorum_state quorum_state_of(struct metadata *md);
-/* Why the broker cannot follow its controllers any more; lives as long as `md`.  NULL: it can, or it has
- * none. */
+/* Returns why the broker can no longer follow its controllers. The string lives as long as `md`. Returns
+ * NULL if the broker can follow them or is standalone. */
 const char *quorum_failure(struct metadata *md);
 
 #endif

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define ANSWER_BYTES_MAX (8 << 20) /* Kafka's largest metadata batch, which comes whole */
+#define ANSWER_BYTES_MAX (8 << 20) /* Kafka's largest metadata batch, which must fit whole */
 #define WAIT_MS          500
 
 static const struct uuid metadata_topic_id = {.bytes[15] = 1};
@@ -36,7 +36,7 @@ void quorum_tail_restart(struct quorum_tail *tail, struct snapshot_id from)
     tail_batches_free(&tail->waiting);
     tail->end_offset = from.offset;
     tail->last_epoch = from.epoch;
-    tail->high_watermark = -1; /* the first answer comes at once */
+    tail->high_watermark = -1; /* so that the controller responds to the first Fetch at once */
     tail->committed = from;
 }
 
@@ -73,7 +73,7 @@ void quorum_tail_ask(const struct quorum_tail *tail, int32_t node_id, const char
     ret->request.topics_count = 1;
 }
 
-/* ---- who leads ---- */
+/* ---- the leader ---- */
 
 static void note_leader_address(struct quorum_tail *tail, const struct fetch_response *answer)
 {
@@ -122,7 +122,7 @@ static enum tail_advice keep_batches(struct quorum_tail *tail, const struct wire
 
         if (record_batch_size(records->at + at, records->length - at, &size) == PST_OK &&
             size > records->length - at)
-            break; /* the answer was full */
+            break; /* a partial batch at the end of a full response */
         if (!md_batch_is_good(records->at + at, records->length - at, &info))
             return fault(tail, "is damaged", tail->end_offset);
         if (info.last_offset >= tail->end_offset) {
@@ -159,7 +159,8 @@ static void give_committed(struct quorum_tail *tail, int64_t high_watermark, str
     }
 }
 
-/* The leader's log has `epoch` only up to `end_offset`, and of ours nothing behind that. */
+/* Handles a diverging epoch: the leader's log has `epoch` only up to `end_offset`, and none of the
+ * buffered records after that. */
 static enum tail_advice cut(struct quorum_tail *tail, int32_t epoch, int64_t end_offset)
 {
     int64_t before = tail->end_offset;
@@ -187,7 +188,7 @@ static enum tail_advice cut(struct quorum_tail *tail, int32_t epoch, int64_t end
     return TAIL_DIVERGED;
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static enum tail_advice take_error(struct quorum_tail *tail, int16_t error)
 {
@@ -198,10 +199,11 @@ static enum tail_advice take_error(struct quorum_tail *tail, int16_t error)
                  "the controllers belong to another cluster than this broker's directories (cluster.id in "
                  "meta.properties): correct controller.quorum.bootstrap.servers, or log.dirs");
         return TAIL_FAULT;
-    case KAFKA_FENCED_LEADER_EPOCH: /* ours is old */
+    case KAFKA_FENCED_LEADER_EPOCH: /* the request's epoch is stale */
     case KAFKA_NOT_LEADER_OR_FOLLOWER:
         return tail->leader_host[0] != '\0' ? TAIL_MOVE : TAIL_TRY_NEXT;
-    case KAFKA_UNKNOWN_LEADER_EPOCH: /* going to the leader at once could be going to the same controller */
+    /* the known leader may be this very controller, so do not go there at once */
+    case KAFKA_UNKNOWN_LEADER_EPOCH:
         snprintf(tail->text, sizeof tail->text,
                  "the controller does not know epoch %" PRId32
                  ", which this broker has seen. If this lasts, the "

@@ -1,7 +1,7 @@
-/* Where an observer is in the metadata log of the controllers, and what follows from their answers.
+/* An observer's position in the controllers' metadata log, and its next step after each Fetch response.
  *
- * Pure: no I/O, no clock, no thread of its own.  Answers hold records that are not committed yet.  They are
- * kept here, and cut again when the next leader does not have them. */
+ * This is a pure state machine, without I/O, clock or thread. Responses can contain uncommitted records.
+ * The tail buffers them, and truncates them if the next leader does not have them. */
 #ifndef PENSTOCK_BROKER_METADATA_QUORUM_TAIL_H
 #define PENSTOCK_BROKER_METADATA_QUORUM_TAIL_H
 
@@ -12,10 +12,10 @@
 
 #include "msg/fetch.h"
 
-/* A batch where it was received. */
+/* A batch, in place in the response frame that delivered it. */
 struct tail_batch {
     struct list link;
-    struct frame_ref *frame; /* a reference */
+    struct frame_ref *frame; /* the batch holds a reference */
     const uint8_t *at;
     struct record_batch_info info;
 };
@@ -27,27 +27,27 @@ void tail_batches_free(struct list *batches);
 #define TAIL_TEXT_BYTES 400u
 
 struct quorum_tail {
-    int32_t leader_id; /* -1: not known */
+    int32_t leader_id; /* -1: unknown */
     int32_t leader_epoch;
-    char leader_host[TAIL_HOST_BYTES]; /* "": not known */
+    char leader_host[TAIL_HOST_BYTES]; /* "": unknown */
     uint16_t leader_port;
     int64_t end_offset; /* of the next record to fetch */
-    int32_t last_epoch; /* of the record before */
+    int32_t last_epoch; /* of the record before end_offset */
     int64_t high_watermark;
-    struct snapshot_id committed; /* everything before it has been given away */
-    struct list waiting;          /* struct tail_batch, not committed yet */
-    char text[TAIL_TEXT_BYTES];   /* why, in words */
+    struct snapshot_id committed; /* all records before it were handed to the caller */
+    struct list waiting;          /* struct tail_batch, not yet committed */
+    char text[TAIL_TEXT_BYTES];   /* the reason for the last advice */
 };
 
-/* Begins behind a snapshot, or with {0, 0}. */
+/* Starts at the end of a snapshot, or at {0, 0}. */
 void quorum_tail_init(struct quorum_tail *tail, struct snapshot_id from);
-/* The same later on; the leader stays. */
+/* Moves to a new position, but keeps the known leader. */
 void quorum_tail_restart(struct quorum_tail *tail, struct snapshot_id from);
-/* The next request has epoch 0, and its response names the leader. */
+/* Makes the next request use epoch 0, so that its response names the leader. */
 void quorum_tail_forget_leader(struct quorum_tail *tail);
-void quorum_tail_drop(struct quorum_tail *tail); /* frees what waits */
+void quorum_tail_drop(struct quorum_tail *tail); /* frees the uncommitted batches */
 
-/* What to ask next. */
+/* The next Fetch request, with the arrays that it points to. */
 struct tail_question {
     struct fetch_request request;
     struct fetch_request_topic topic;
@@ -57,16 +57,16 @@ void quorum_tail_ask(const struct quorum_tail *tail, int32_t node_id, const char
                      const struct uuid *directory, struct tail_question *ret);
 
 enum tail_advice {
-    TAIL_GO_ON,    /* ask the same controller again */
-    TAIL_MOVE,     /* ask the leader, whose address is known */
-    TAIL_TRY_NEXT, /* ask any other controller; `text` says why */
+    TAIL_GO_ON,    /* fetch from the same controller again */
+    TAIL_MOVE,     /* fetch from the leader, whose address is known */
+    TAIL_TRY_NEXT, /* try another controller; `text` says why */
     TAIL_SNAPSHOT, /* fetch *ret_snapshot */
-    TAIL_DIVERGED, /* the controllers do not have what was committed; `text` */
-    TAIL_FAULT,    /* this controller is of another cluster, or its response is damaged; `text` */
+    TAIL_DIVERGED, /* the controllers have lost committed records; see `text` */
+    TAIL_FAULT,    /* the controller is of another cluster, or its response is damaged; see `text` */
 };
 
-/* Takes an answer; `frame` has its bytes.  Batches that are committed by now are appended to `committed`, and
- * are the caller's. */
+/* Processes a Fetch response, whose bytes are in `frame`. Appends the batches that are now committed to
+ * `committed`; the caller owns them. */
 enum tail_advice quorum_tail_take(struct quorum_tail *tail, const struct fetch_response *answer,
                                   struct frame_ref *frame, struct list *committed,
                                   struct snapshot_id *ret_snapshot);

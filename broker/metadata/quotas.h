@@ -1,6 +1,6 @@
-/* Client quotas: stored here, in Kafka's records, and enforced elsewhere.
+/* Client quotas. The metadata stores them as Kafka's records, and broker/quota enforces them.
  *
- * A quota belongs to an entity of one or two parts: a user, a client id, both, or an address. */
+ * A quota belongs to an entity of one or two parts: a user, a client id, both, or an IP address. */
 #ifndef PENSTOCK_BROKER_METADATA_QUOTAS_H
 #define PENSTOCK_BROKER_METADATA_QUOTAS_H
 
@@ -8,26 +8,26 @@
 
 struct metadata_quota_part {
     struct str type; /* "user", "client-id" or "ip" */
-    struct str name; /* null: the default for those without a quota of their own */
+    struct str name; /* null: the default entity of this type */
 };
 
 struct metadata_quota {
-    const struct metadata_quota_part *parts; /* ascending by type */
+    const struct metadata_quota_part *parts; /* sorted by type */
     int32_t part_count;
     struct str key; /* "producer_byte_rate", ... */
     double value;
 };
 
-#define QUOTA_PARTS_MAX 3 /* as many as there are types */
+#define QUOTA_PARTS_MAX 3 /* the number of entity types */
 
 int metadata_quota_compare_parts(const void *a, const void *b); /* by type, for qsort */
 
-/* Every quota in no order, in the arena.  Any thread.  False: out of memory. */
+/* Lists every quota in the arena, in no particular order. Returns false if out of memory. Any thread. */
 bool metadata_quotas(const struct metadata_image *image, struct arena *arena, struct metadata_quota **ret,
                      size_t *ret_count);
 
-/* The quota that a record of a change is about (struct metadata_record_change, "quota:…"), in the arena; its
- * texts are views into the record.  False: out of memory. */
+/* Decodes the quota in a changed record (struct metadata_record_change with a "quota:…" key) into the
+ * arena. Its strings point into the record. Returns false if out of memory. */
 bool metadata_quota_read(struct str record, struct arena *arena, struct metadata_quota *ret);
 
 struct metadata_quota_change {
@@ -38,15 +38,15 @@ struct metadata_quota_change {
 
 struct metadata_altered_quota {
     struct metadata_quota_part
-        *parts; /* in any order, sorted by the intent; of two with one type the last counts */
+        *parts; /* in any order; the operation sorts them, and the last of a type wins */
     int32_t part_count;
     const struct metadata_quota_change *changes;
     int32_t change_count;
-    int16_t error; /* in and out, as with topics */
+    int16_t error; /* in and out, as in struct metadata_new_topic */
     const char *error_text;
 };
 
-/* An intent (metadata.h).  Each entity's changes are all made or all refused. */
+/* A metadata operation (metadata.h). Applies or rejects all changes of an entity together. */
 void metadata_alter_quotas(struct metadata *md, struct metadata_altered_quota *quotas, unsigned count,
                            bool validate_only, struct arena *arena, struct metadata_intent *intent);
 

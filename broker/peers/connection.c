@@ -6,26 +6,27 @@
 #include <stdlib.h>
 
 #define COMPLAIN_EVERY_US 60000000
-#define MENTION_AFTER_US  1000000 /* trouble that is over */
+#define MENTION_AFTER_US  1000000 /* a shorter outage gets no recovery message */
 #define REASON_BYTES      400
 
 struct peer_line {
-    struct list link; /* in peers->lines */
+    struct list link; /* in peers->connections */
     struct peers *peers;
-    int32_t broker_id; /* that it leads to; -1: to an address */
+    int32_t broker_id; /* the target broker; -1: the target is an address */
     struct channel *channel;
-    struct list calls; /* whose requests have not ended */
+    struct list calls; /* the requests that have not completed */
     struct mail burial;
     bool closed;
-    bool quiet;            /* its errors are expected, or told by others */
-    bool in_trouble;       /* and said so */
-    int64_t complained_us; /* 0: never */
+    bool quiet;            /* do not log errors: they are expected, or the caller logs them */
+    bool in_trouble;       /* an error was logged and no response has arrived since */
+    int64_t complained_us; /* when the last error was logged; 0: never */
 };
 
-/* A request in a channel, which may need its memory after the sender has got an answer. */
+/* A request in a channel. It has its own memory, which the channel may still need after the request has
+ * completed. */
 struct line_call {
     struct exchange exchange;
-    struct list link; /* in line->calls */
+    struct list link; /* in connection->calls */
     struct peer_line *line;
     struct peer_request *request;
 };
@@ -85,7 +86,7 @@ void peer_line_hush(struct peer_line *line)
     line->quiet = true;
 }
 
-/* ---- the end ---- */
+/* ---- closing ---- */
 
 void peer_line_close(struct peer_line *line, link_err_t error, const char *text)
 {
@@ -120,11 +121,11 @@ void peer_line_free(struct peer_line *line)
     if (line == NULL)
         return;
     peer_line_close(line, LINK_ERR_CLOSED, "closed");
-    line->burial.deliver = bury_line; /* later: we may be in the middle of what its channel has received */
+    line->burial.deliver = bury_line; /* deferred: the channel may be in the middle of a response */
     peers_post(line->peers, &line->burial);
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static void note_line_trouble(struct peer_line *line, const char *text)
 {
@@ -144,8 +145,8 @@ static void note_line_works(struct peer_line *line)
     line->in_trouble = false;
 }
 
-/* The Kafka release that supports metadata.version up to this level.  NULL: it is 3.9 or later, or not known.
- */
+/* Names the Kafka release whose highest metadata.version is `level`. Returns NULL for 3.9 or later, or if
+ * the level is unknown. */
 static const char *unsupported_release(int16_t level)
 {
     static const struct {
@@ -235,7 +236,7 @@ void peer_line_submit(struct peer_line *line, struct peer_request *request)
     }
     call = malloc(sizeof *call);
     if (call == NULL) {
-        request->mail.deliver = deliver_no_memory; /* later, so that trying again is no recursion */
+        request->mail.deliver = deliver_no_memory; /* deferred, so that a retry does not recurse */
         peers_post(line->peers, &request->mail);
         return;
     }

@@ -11,7 +11,7 @@
 
 static void ask_controller(struct peers *peers, struct peer_request *request);
 
-/* ---- requests that wait ---- */
+/* ---- queued requests ---- */
 
 static void set_controller_timer(struct peers *peers)
 {
@@ -53,7 +53,7 @@ static void on_controller_timer(struct timer *timer)
     int64_t now_us = reactor_now_us(&peers->reactor);
     struct peer_request *request;
 
-    while ((request = find_due(peers, now_us)) != NULL) { /* what `answered` does may change the list */
+    while ((request = find_due(peers, now_us)) != NULL) { /* a callback may change the list */
         list_remove(&request->link);
         if (now_us >= request->deadline_us)
             request->answered(request, LINK_ERR_TIMED_OUT, "no active controller has answered in time", NULL);
@@ -63,7 +63,7 @@ static void on_controller_timer(struct timer *timer)
     set_controller_timer(peers);
 }
 
-/* ---- requests that are sent ---- */
+/* ---- sending and retrying ---- */
 
 static bool is_misdirected(const struct peer_request *request, const void *response)
 {
@@ -122,7 +122,7 @@ void peers_ask_controller(struct peers *peers, enum controller_line line, struct
     peers_post(peers, &request->mail);
 }
 
-/* ---- what it serves ---- */
+/* ---- the controller's API versions ---- */
 
 static void note_versions(struct peer_request *request, link_err_t error, const char *text,
                           const void *response)
@@ -139,7 +139,7 @@ static void note_versions(struct peer_request *request, link_err_t error, const 
     pthread_mutex_unlock(&peers->lock);
 }
 
-/* One that is under way follows the controller by itself. */
+/* An ApiVersions request that is already pending is retried at the new controller automatically. */
 static void ask_versions(struct peers *peers)
 {
     struct peers_controller *controller = &peers->controller;
@@ -172,7 +172,7 @@ void peers_limit_versions(struct peers *peers, int16_t api_key, int16_t *low, in
     *high = range.high < *high ? range.high : *high;
 }
 
-/* ---- who it is ---- */
+/* ---- the controller's address ---- */
 
 static void deliver_controller(struct mail *mail)
 {
@@ -193,7 +193,7 @@ static void deliver_controller(struct mail *mail)
     }
     LIST_FOR_EACH (link, &controller->waiting)
         CONTAINER_OF(link, struct peer_request, link)->again_us = 0;
-    set_controller_timer(peers); /* which sends them */
+    set_controller_timer(peers); /* the timer sends the queued requests */
     ask_versions(peers);
 }
 
@@ -202,7 +202,7 @@ void peers_set_controller(struct peers *peers, int32_t id, const char *host, uin
     peers_note_address(peers, id, host, port, deliver_controller);
 }
 
-/* ---- begin and end ---- */
+/* ---- lifecycle ---- */
 
 void peers_controller_init(struct peers *peers)
 {

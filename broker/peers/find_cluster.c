@@ -10,10 +10,11 @@
 #include <unistd.h>
 
 #define ATTEMPT_MS           2000
-#define PAUSE_US             100000 /* after all of them */
+#define PAUSE_US             100000 /* after a round over all controllers */
 #define ENDPOINT_CONTROLLERS 2
 
-/* One controller is asked.  Its own thread waits, the peers' does the work. */
+/* A DescribeCluster request to one controller. The calling thread waits while the peers thread does the
+ * I/O. */
 struct cluster_question {
     struct peer_request request;
     struct peers *peers;
@@ -23,7 +24,7 @@ struct cluster_question {
     sem_t answered;
     bool found;
     bool has_our_id;        /* the active controller has this broker's node.id */
-    unsigned too_old_count; /* controllers of this round that lack the request */
+    unsigned too_old_count; /* controllers in this round that do not support the request */
     char *ret;
     size_t ret_size;
     struct buf *messages;
@@ -92,7 +93,7 @@ static bool ask_for_cluster(struct cluster_question *question, int64_t timeout_m
                                               .answered = note_cluster};
     sem_init(&question->answered, 0, 0);
     reactor_run(&question->peers->reactor, begin_question, question);
-    while (sem_wait(&question->answered) != 0) /* a signal */
+    while (sem_wait(&question->answered) != 0) /* interrupted by a signal */
         ;
     reactor_run(&question->peers->reactor, end_question, question);
     sem_destroy(&question->answered);
@@ -123,19 +124,19 @@ enum pst_status peers_find_cluster(struct peers *peers, int64_t timeout_ms, char
             if (left_us <= PAUSE_US || question.too_old_count == controllers.count)
                 break;
             question.too_old_count = 0;
-            if (!told) /* the first of them will do */
+            if (!told) /* the first controller's error is enough */
                 LOG_WARN("peers.no_controller", "reason=\"%.*s\"",
                          (int)strcspn((const char *)messages->at + said, "\n"),
                          (const char *)messages->at + said);
             told = true;
             usleep(PAUSE_US);
-            messages->length = said; /* what the last round says is enough */
+            messages->length = said; /* keep only the errors of the last round */
             i = 0;
         }
         question.address = &controllers.at[i];
         if (ask_for_cluster(&question, left_us / 1000 + 1))
             return PST_OK;
-        if (question.has_our_id) /* before the id is written into the new log directories */
+        if (question.has_our_id) /* fail before the node id is written into the new log directories */
             return PST_INVALID;
     }
     return PST_NOT_FOUND;

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define ANSWER_BYTES_MAX ((size_t)256 * 1024 * 1024) /* of structs; records stay where they were received */
+#define ANSWER_BYTES_MAX ((size_t)256 * 1024 * 1024) /* for decoded structs; records stay in the frame */
 #define SETUP_US         10000000
 #define SETUP_MAX_US     30000000
 #define BACKOFF_US       50000
@@ -68,7 +68,7 @@ struct peer_broker *peers_find_broker(const struct peers *peers, int32_t id)
     return hashmap_get(peers->brokers, broker_key(&id));
 }
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 static struct peer_broker *find_or_add_broker(struct peers *peers, int32_t id)
 {
     struct peer_broker *broker = peers_find_broker(peers, id);
@@ -163,9 +163,9 @@ void peers_ask(struct peers *peers, int32_t broker_id, struct peer_request *requ
     peers_post(peers, &request->mail);
 }
 
-/* ---- begin ---- */
+/* ---- starting ---- */
 
-/* Each line says itself what is wrong with it. */
+/* Each connection logs its own errors. */
 static void ignore_channel_trouble(struct channel_env *env, const char *address, int64_t failing_until_us,
                                    link_err_t code, const char *text)
 {
@@ -231,7 +231,7 @@ enum pst_status peers_start(const struct peers_settings *settings, struct peers 
     return PST_OK;
 }
 
-/* ---- end ---- */
+/* ---- stopping ---- */
 
 static void close_peers(void *arg)
 {

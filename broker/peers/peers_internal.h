@@ -1,4 +1,4 @@
-/* What the files of peers.h share.  Thread: the peers', unless said otherwise. */
+/* Declarations shared by the files that implement peers.h. Thread: peers, unless noted otherwise. */
 #ifndef PENSTOCK_BROKER_PEERS_PEERS_INTERNAL_H
 #define PENSTOCK_BROKER_PEERS_PEERS_INTERNAL_H
 
@@ -12,7 +12,7 @@
 
 #include <stdatomic.h>
 
-/* Somebody else has heard where a node is. */
+/* A node's new address, posted to the peers thread. */
 struct peer_notice {
     struct mail mail;
     struct peers *peers;
@@ -22,20 +22,20 @@ struct peer_notice {
     char host[];
 };
 
-/* A broker as others know it, with a line for each API: a request that waits for replicas there must not hold
- * up others. */
+/* Another broker. It has one connection per API, so that a request that waits there for replicas does not
+ * delay other requests. */
 struct peer_broker {
     struct peers *peers;
     int32_t id;
-    struct peer_notice *notice; /* the last */
+    struct peer_notice *notice; /* the latest address */
     struct peer_line *lines[API_COUNT];
 };
 
 struct peers_controller {
-    struct peer_notice *notice;                /* NULL: not known */
-    struct peer_line *lines[CONTROLLER_LINES]; /* made when first used */
-    struct list waiting;                       /* requests to be sent, perhaps again */
-    struct timer timer;                        /* for the first of them */
+    struct peer_notice *notice;                /* NULL: unknown */
+    struct peer_line *lines[CONTROLLER_LINES]; /* created on first use */
+    struct list waiting;                       /* requests to send or to retry */
+    struct timer timer;                        /* fires when the first of them is due */
     struct peer_request versions_request;
     struct api_versions_request versions_body;
     bool asks_versions;
@@ -46,50 +46,53 @@ struct peers {
     struct channel_env env[PEER_KINDS];
     struct certificates *certificates;
     char client_id[32];
-    struct arena *arena; /* of the answer that is being looked at */
-    struct list lines;   /* that are not closed */
+    struct arena *arena; /* for the response being handled */
+    struct list lines;   /* all that are not closed */
     struct hashmap *brokers;
     struct peers_controller controller;
-    bool closed; /* nothing is sent any more */
+    bool closed; /* no more requests are sent */
     const struct broker_options *options;
 
-    pthread_mutex_t lock;                /* a leaf */
-    bool is_over;                        /* under lock: the thread has ended */
-    struct versions controller_versions; /* under lock */
-    bool knows_versions;                 /* likewise */
+    pthread_mutex_t lock;                /* a leaf lock */
+    bool is_over;                        /* under `lock`: the thread has ended */
+    struct versions controller_versions; /* under `lock` */
+    bool knows_versions;                 /* under `lock` */
 };
 
 /* ---- peers.c ---- */
 
-/* Any thread.  Posts a notice, which `deliver` frees. */
+/* Any thread. Posts a notice, which `deliver` then owns. */
 void peers_note_address(struct peers *peers, int32_t id, const char *host, uint16_t port,
                         void (*deliver)(struct mail *mail));
-/* Any thread.  INT64_MAX: never. */
+/* Any thread. Returns INT64_MAX if the timeout is too long to represent. */
 int64_t peers_deadline_us(const struct peers *peers, int64_t timeout_ms);
 
-void peers_introduce_us(struct api_versions_request *body);                   /* a whole one */
-struct peer_broker *peers_find_broker(const struct peers *peers, int32_t id); /* NULL: not known */
+void peers_introduce_us(struct api_versions_request *body);                   /* fills the whole body */
+struct peer_broker *peers_find_broker(const struct peers *peers, int32_t id); /* NULL if unknown */
 
 /* ---- security.c ---- */
 
-/* PST_INVALID and others: `messages` names the setting.  Thread: any, before the reactor runs. */
+/* Sets up TLS and SASL for one kind of peer. On failure `messages` names the setting. Thread: any, before
+ * the reactor runs. */
 MUST_CHECK enum pst_status peers_open_access(struct peers *peers, enum peer_kind kind, struct buf *messages);
 void peers_close_access(struct peers *peers);
 
 /* ---- connection.c ---- */
 
-/* Sends it until request->deadline_us, and calls `ended` then. */
+/* Sends the request. Calls request->ended with the result, at request->deadline_us at the latest. */
 void peer_line_submit(struct peer_line *line, struct peer_request *request);
-/* Whoever uses it tells what is wrong with it. */
+/* Stops the connection from logging errors, because the caller logs them. */
 void peer_line_hush(struct peer_line *line);
-/* Its requests end with this error; of all other calls only peer_line_free does anything. */
+/* Fails the pending requests with this error. Afterwards, only peer_line_free has any effect on the
+ * connection. */
 void peer_line_close(struct peer_line *line, link_err_t error, const char *text);
-void peer_lines_aim(struct peers *peers, const struct peer_notice *broker); /* those to this broker */
-void peer_lines_close(struct peers *peers); /* all there are, with LINK_ERR_CLOSED */
+/* redirects all connections to this broker */
+void peer_lines_aim(struct peers *peers, const struct peer_notice *broker);
+void peer_lines_close(struct peers *peers); /* closes all with LINK_ERR_CLOSED */
 
 /* ---- controller.c ---- */
 
 void peers_controller_init(struct peers *peers);
-void peers_controller_close(struct peers *peers); /* requests end with LINK_ERR_CLOSED */
+void peers_controller_close(struct peers *peers); /* fails the requests with LINK_ERR_CLOSED */
 
 #endif

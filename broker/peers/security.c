@@ -1,4 +1,4 @@
-/* What the listeners of other nodes want of us: encryption, and a login. */
+/* TLS and SASL for connections to other nodes, as their listeners require. */
 #include "broker/options/listener_options.h"
 #include "broker/options/listener_tls.h"
 #include "broker/options/listeners.h"

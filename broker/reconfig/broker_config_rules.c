@@ -11,11 +11,11 @@
 struct altered_config {
     char *key;
     char *value;
-    const struct option_row *row; /* NULL: unknown, and kept for a plug-in of Kafka's */
-    bool of_listener;             /* "listener.name.internal.ssl.keystore.location" */
+    const struct option_row *row; /* NULL: unknown, but stored because a Kafka plug-in may use it */
+    bool of_listener;             /* such as "listener.name.internal.ssl.keystore.location" */
 };
 
-/* ---- what may not be altered ---- */
+/* ---- settings that may not be altered ---- */
 
 static bool is_static(const struct altered_config *config, bool for_all)
 {
@@ -47,7 +47,7 @@ static const struct {
      "Cannot update these configs at default cluster level, broker id must be specified: ["},
 };
 
-/* Names every setting with the first fault that any has. */
+/* Finds the first rule that any setting violates, and names all settings that violate it. */
 static int16_t find_fault(const struct altered_config *configs, unsigned count, bool for_all,
                           struct buf *reason)
 {
@@ -80,7 +80,7 @@ static int16_t check_word(const struct altered_config *config, struct buf *reaso
     return KAFKA_INVALID_REQUEST;
 }
 
-/* `options` are asked only for what no alteration changes. */
+/* Reads only static settings from `options`. */
 static int16_t check_altered_value(const struct altered_config *config, const struct broker_options *options,
                                    struct buf *reason)
 {
@@ -104,7 +104,7 @@ static int16_t check_altered_value(const struct altered_config *config, const st
     return KAFKA_INVALID_REQUEST;
 }
 
-/* ---- all together ---- */
+/* ---- consistency ---- */
 
 static bool has_other_store(const struct broker_options *a, const struct broker_options *b)
 {
@@ -119,8 +119,8 @@ static bool has_other_store(const struct broker_options *a, const struct broker_
     return false;
 }
 
-/* The key of a TLS setting that a config provider supplies and that error messages quote; NULL: there is
- * none. */
+/* Returns the key of a TLS setting that comes from a config provider and that error messages would quote,
+ * or NULL. */
 static const char *find_provided_tls_setting(const struct broker_options *options)
 {
     for (unsigned i = 0; i < options->written_count; i++) {
@@ -133,8 +133,8 @@ static const char *find_provided_tls_setting(const struct broker_options *option
     return NULL;
 }
 
-/* Stores that do not change are not read: one that is broken must not keep other settings from being altered.
- */
+/* Reads the key stores and trust stores only if one of them changes, so that a broken store does not block
+ * changes to other settings. */
 static enum pst_status check_stores(const struct broker_config_context *context,
                                     const struct broker_options *next, struct buf *reason)
 {
@@ -156,7 +156,7 @@ static enum pst_status check_stores(const struct broker_config_context *context,
     return status;
 }
 
-/* The options that would be in force. */
+/* Computes the options that would be in effect after the change. */
 static enum pst_status prepare(const struct broker_config_context *context, bool for_all,
                                const struct altered_config *configs, unsigned count,
                                struct broker_options *ret, struct buf *reason)
@@ -164,7 +164,7 @@ static enum pst_status prepare(const struct broker_config_context *context, bool
     enum pst_status status = options_copy(ret, context->options);
 
     ret->strict_providers = true;     /* as in dynamic_options.c */
-    if (status == PST_OK && !for_all) /* what is not among them will be as in the file */
+    if (status == PST_OK && !for_all) /* settings that `configs` omits revert to the file's values */
         status = options_reload_listeners(ret, context->file_options);
     for (unsigned i = 0; i < count && status == PST_OK; i++) {
         if (configs[i].row != NULL)
@@ -173,7 +173,7 @@ static enum pst_status prepare(const struct broker_config_context *context, bool
     return status;
 }
 
-/* Whether they are consistent with the options in force, and can be taken over. */
+/* Checks that the new values are consistent with the effective options and can be applied. */
 static int16_t check_consistency(const struct broker_config_context *context, bool for_all,
                                  const struct altered_config *configs, unsigned count, struct buf *reason)
 {
@@ -195,7 +195,7 @@ static int16_t check_consistency(const struct broker_config_context *context, bo
                                                : KAFKA_NONE;
 }
 
-/* ---- all ---- */
+/* ---- entry points ---- */
 
 static bool read_config(const struct metadata_config *config, struct altered_config *ret)
 {
@@ -208,7 +208,7 @@ static bool read_config(const struct metadata_config *config, struct altered_con
     return true;
 }
 
-/* `context` NULL: the values alone. */
+/* If `context` is NULL, checks only the values. */
 static int16_t check_all(const struct broker_config_context *context, const struct broker_options *options,
                          bool for_all, const struct metadata_config *configs, unsigned count,
                          struct buf *reason)

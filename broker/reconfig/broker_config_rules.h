@@ -1,4 +1,5 @@
-/* Which settings of a broker may be altered while it runs, and to what.  Thread: control. */
+/* Validates dynamic broker configs: which settings may be altered at run time, and to which values.
+ * Thread: control. */
 #ifndef PENSTOCK_BROKER_RECONFIG_BROKER_CONFIG_RULES_H
 #define PENSTOCK_BROKER_RECONFIG_BROKER_CONFIG_RULES_H
 
@@ -7,21 +8,21 @@
 
 struct certificates;
 
-/* What alterations are compared with; borrowed. */
+/* The current state against which changes are checked. All fields are borrowed. */
 struct broker_config_context {
-    const struct broker_options *options;      /* in force */
-    const struct broker_options *file_options; /* without what was altered */
-    struct certificates *certificates;         /* NULL: none to ask */
+    const struct broker_options *options;      /* the effective options */
+    const struct broker_options *file_options; /* the options without dynamic configs */
+    struct certificates *certificates;         /* NULL: key stores are not checked */
 };
 
-/* `configs`: all that will be altered; `for_all`: of every broker, not of this one alone.  KAFKA_NONE, or a
- * code with the reason appended, which names no secret. */
+/* `configs` has all dynamic configs as they will be after the change. `for_all` selects the cluster-wide
+ * default instead of this broker. Returns KAFKA_NONE, or an error code with a reason appended that reveals
+ * no secret. */
 int16_t broker_config_check(const struct broker_config_context *context, bool for_all,
                             const struct metadata_config *configs, unsigned count, struct buf *reason);
 
-/* The same as far as the settings alone can tell, and what no alteration changes in `options`: reads no
- * files.
- */
+/* Like broker_config_check, but checks only the values themselves, against the static part of `options`.
+ * Reads no files. */
 int16_t broker_config_check_values(const struct broker_options *options, bool for_all,
                                    const struct metadata_config *configs, unsigned count, struct buf *reason);
 

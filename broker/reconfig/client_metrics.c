@@ -35,7 +35,7 @@ static int16_t check_interval(struct str value, struct buf *reason)
     return KAFKA_INVALID_REQUEST;
 }
 
-/* "client_id=a.*" */
+/* Returns true for a valid match pattern, such as "client_id=a.*". */
 static bool is_match(struct str item)
 {
     const char *equals = memchr(item.at, '=', item.length);

@@ -1,6 +1,6 @@
-/* Subscriptions to the metrics of clients (KIP-714), the CLIENT_METRICS resource of DescribeConfigs and
- * IncrementalAlterConfigs.  They are stored and shown, but clients do not get them: the same as Apache Kafka
- * without a plug-in that receives metrics.  Any thread. */
+/* Client metrics subscriptions (KIP-714): the CLIENT_METRICS resource of DescribeConfigs and
+ * IncrementalAlterConfigs. They are stored and described but never sent to clients, as in Apache Kafka
+ * without a plug-in that receives metrics. Any thread. */
 #ifndef PENSTOCK_BROKER_RECONFIG_CLIENT_METRICS_H
 #define PENSTOCK_BROKER_RECONFIG_CLIENT_METRICS_H
 
@@ -14,17 +14,16 @@
 
 struct client_metrics_row {
     const char *name;
-    const char *value; /* by default */
+    const char *value; /* the default */
     const char *text;
     bool list;
 };
 
-extern const struct client_metrics_row
-    client_metrics_rows[CLIENT_METRICS_CONFIG_COUNT]; /* ascending by name */
+extern const struct client_metrics_row client_metrics_rows[CLIENT_METRICS_CONFIG_COUNT]; /* sorted by name */
 
-/* Returns an error code of Kafka and appends the reason. */
+/* Returns a Kafka error code and appends the reason. */
 int16_t client_metrics_check(struct str name, struct str value, struct buf *reason);
-/* The value in force; a list has no spaces or repetitions.  Null: out of memory. */
+/* Returns the effective value; a list has no spaces or duplicates. Returns a null string if out of memory. */
 struct str client_metrics_value(const struct client_metrics_row *row, const struct metadata_configs *own,
                                 struct arena *arena);
 

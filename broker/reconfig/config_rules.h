@@ -1,10 +1,10 @@
-/* What the metadata asks about configurations, answered from the option and topic configuration tables. */
+/* Implements the metadata's config validation with the tables of broker options and topic configs. */
 #ifndef PENSTOCK_BROKER_RECONFIG_CONFIG_RULES_H
 #define PENSTOCK_BROKER_RECONFIG_CONFIG_RULES_H
 
 #include "broker/reconfig/broker_config_rules.h"
 
-/* `context` is borrowed for the life of the metadata. */
+/* `context` is borrowed until the metadata is closed. */
 void config_rules_fill(struct metadata_config_rules *rules, struct broker_config_context *context);
 
 #endif

@@ -10,7 +10,7 @@
 
 #define MESSAGE_BYTES_MAX 4096
 
-/* False: the value is not valid. */
+/* Returns false if the value is invalid. */
 static bool apply_altered_text(struct broker_options *next, const char *key, struct str value)
 {
     struct buf messages;
@@ -27,7 +27,7 @@ static bool apply_altered_text(struct broker_options *next, const char *key, str
     return applied;
 }
 
-/* False: it was not altered, or to a value that is not valid. */
+/* Returns false if the option has no dynamic value, or an invalid one. */
 static bool apply_altered(struct broker_options *next, const struct option_row *row,
                           const struct metadata_configs *configs)
 {
@@ -37,7 +37,7 @@ static bool apply_altered(struct broker_options *next, const struct option_row *
            apply_altered_text(next, row->key, value);
 }
 
-/* What was altered for single listeners. */
+/* Applies the dynamic configs of individual listeners. */
 static void apply_of_listeners(struct broker_options *next, const struct metadata_configs *configs)
 {
     for (unsigned i = 0; configs != NULL && i < configs->count; i++) {
@@ -91,8 +91,8 @@ static void warn_of_acls(const struct metadata_image *image)
                  count);
 }
 
-/* Controllers of Kafka 4.1 and later store their own value as the cluster's default when they are formatted.
- */
+/* Controllers of Kafka 4.1 and later store their own min.insync.replicas as the cluster-wide default when
+ * they are formatted. */
 static void warn_of_lower_minimum(const struct broker_options *live, const struct broker_options *file)
 {
     if (live->min_insync_replicas < file->min_insync_replicas)
@@ -118,7 +118,7 @@ void dynamic_options_apply(struct broker_options *live, const struct broker_opti
     own = metadata_configs_find(image, METADATA_RESOURCE_BROKER, str_of(name));
     rows = options_rows(&count);
     if (options_init(&next) == PST_OK && options_copy(&next, file) == PST_OK) {
-        next.strict_providers = true; /* clients read no files that the operator has not opened to them */
+        next.strict_providers = true; /* clients may read only the files that the operator has allowed */
         for (unsigned i = 0; i < count; i++) {
             if (!apply_altered(&next, &rows[i], own))
                 apply_altered(&next, &rows[i], all);

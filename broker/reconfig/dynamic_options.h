@@ -1,5 +1,5 @@
-/* The options in force.  What was altered at run time for this broker overrides what was altered for all
- * brokers, and that overrides the command line and the file.
+/* Computes the effective options. A dynamic config for this broker overrides the cluster-wide dynamic
+ * default, which overrides the command line and the file.
  *
  * Thread: control. */
 #ifndef PENSTOCK_BROKER_RECONFIG_DYNAMIC_OPTIONS_H
@@ -8,9 +8,9 @@
 #include "broker/metadata/image/image.h"
 #include "broker/options/options.h"
 
-/* Sets every reloadable option of `live`.  An altered value that is not valid here, or that contradicts
- * another setting, is logged and ignored.  `file` has passed options_check.
- * Warns of access control entries that no authorizer brings into force. */
+/* Sets every reloadable option of `live`. A dynamic value that is invalid on this broker or contradicts
+ * another setting is logged and ignored. `file` must have passed options_check. Also warns if ACLs exist
+ * but no authorizer enforces them. */
 void dynamic_options_apply(struct broker_options *live, const struct broker_options *file,
                            const struct metadata_image *image, int32_t node_id);
 

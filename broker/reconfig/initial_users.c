@@ -66,7 +66,7 @@ static bool has_password(const struct metadata_image *image, const struct jaas_o
 
 static void ignore_completion(struct metadata_intent *intent)
 {
-    (void)intent; /* a standalone broker's metadata completes an intent before the call returns */
+    (void)intent; /* a standalone broker completes the operation before the call returns */
 }
 
 static enum pst_status add_users(struct metadata *metadata, const struct jaas_module *users,

@@ -6,11 +6,12 @@
 
 struct metadata;
 
-/* PST_INVALID, with "key=[hidden]: what is wrong" appended to `reason`.  Any thread. */
+/* Validates the option. Fails with PST_INVALID and appends "key=[hidden]: what is wrong" to `reason`. Any
+ * thread. */
 MUST_CHECK enum pst_status initial_users_check(const struct broker_options *options, struct buf *reason);
-/* Creates the users if the broker is standalone and has no SCRAM user.  Otherwise it logs each user whose
- * stored password is not the configured one.  Control thread, during the start; blocks.  A failure is
- * explained in `messages`. */
+/* Creates the users if the broker is standalone and has no SCRAM user yet. Otherwise logs each user whose
+ * stored password differs from the configured one. Runs on the control thread during startup, and blocks.
+ * `messages` explains a failure. */
 MUST_CHECK enum pst_status initial_users_create(const struct broker_options *options,
                                                 struct metadata *metadata, struct buf *messages);
 

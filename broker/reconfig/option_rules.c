@@ -18,7 +18,7 @@
 
 #define REASON_BYTES_MAX 65536
 
-/* ---- pairs ---- */
+/* ---- constraints between two options ---- */
 
 #define MIN_DEFAULT_MAX(prefix, name)                                                                        \
     {prefix "min." name, prefix "max." name, 1, false}, {prefix "min." name, prefix name, 1, false},         \
@@ -80,14 +80,14 @@ static enum pst_status check_listeners(const struct broker_options *options, str
     return status == PST_OK ? listener_rules_check(options, &listeners, reason) : status;
 }
 
-/* ---- who may do what ---- */
+/* ---- authorization ---- */
 
 #define AUTHORIZER "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
 static enum pst_status check_authorizer(const struct broker_options *options, struct buf *reason)
 {
     static const char *const names[] = {"", AUTHORIZER, "kafka.security.authorizer.AclAuthorizer",
-                                        "kafka.security.auth.SimpleAclAuthorizer"}; /* what it was called */
+                                        "kafka.security.auth.SimpleAclAuthorizer"}; /* its former names */
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (strcmp(options->authorizer_class_name, names[i]) == 0)
@@ -145,7 +145,7 @@ static enum pst_status check_http_listener(const struct broker_options *options,
     return valid ? PST_OK : PST_INVALID;
 }
 
-/* The same directory, however it is written; one that is not there yet by its text. */
+/* Compares the real paths of two directories, or their names if one does not exist yet. */
 static bool is_same_directory(struct str a, struct str b)
 {
     char *names[] = {str_dup(a), str_dup(b)};
@@ -220,7 +220,7 @@ static enum pst_status check_cluster_id(const struct broker_options *options, st
                           CLUSTER_ID_LENGTH_MAX);
 }
 
-/* Which algorithms the kernel has only a socket can tell. */
+/* Only a socket can tell which algorithms the kernel has. */
 static enum pst_status check_congestion_control(const struct broker_options *options, struct buf *reason)
 {
     const char *name = options->socket_congestion_control;
@@ -236,16 +236,16 @@ static enum pst_status check_congestion_control(const struct broker_options *opt
                    : PST_OK;
 }
 
-/* ---- all ---- */
+/* ---- entry points ---- */
 
-/* Each appends its reason to `reason`, from the key on. */
+/* Each check appends its message to `reason`, beginning with the option's key. */
 static enum pst_status (*const checks[])(const struct broker_options *options, struct buf *reason) = {
     check_listeners,  check_authorizer,    check_super_users,        check_http_listener,
     check_log_dirs,   check_cordoned,      check_congestion_control, cluster_options_check,
     check_cluster_id, initial_users_check,
 };
 
-/* What can log in is known to those who let it: they are made for a trial. */
+/* Checks the SASL settings by building the mechanisms and freeing them again. */
 static enum pst_status try_logins(const struct broker_options *options,
                                   const struct listener_addresses *listeners, struct buf *messages)
 {
@@ -257,7 +257,7 @@ static enum pst_status try_logins(const struct broker_options *options,
     return status;
 }
 
-/* The rest, once nothing is known to be wrong. */
+/* The checks and warnings that make sense only after all other checks have passed. */
 static enum pst_status check_working(const struct broker_options *options, struct buf *messages)
 {
     struct listener_addresses listeners;

@@ -71,7 +71,7 @@ static enum pst_status check_stored(const struct broker_options *file, const str
 
     if (status == PST_OK && row != NULL && (row->flags & DYNAMIC) != DYNAMIC && guards_access(row))
         status = compare_with_file(file, row, key, value, messages);
-    /* Only a running broker can delete it, so this cannot be a reason not to start. */
+    /* Only a running broker can delete the setting, so it must not prevent the start. */
     if (status == PST_OK && row == NULL && options_is_refused(key, config->value))
         LOG_ERROR("options.stored",
                   "key=\"%s\" reason=\"the metadata has this setting, but Penstock does not enforce it\"",
@@ -88,7 +88,7 @@ enum pst_status stored_settings_check(const struct broker_options *file, const s
     enum pst_status status = PST_OK;
     char name[24];
 
-    snprintf(name, sizeof name, "%" PRId64, file->node_id); /* Kafka stores these for single brokers only */
+    snprintf(name, sizeof name, "%" PRId64, file->node_id); /* Kafka stores these settings only per broker */
     configs = metadata_configs_find(image, METADATA_RESOURCE_BROKER, str_of(name));
     for (unsigned i = 0; configs != NULL && i < configs->count; i++) {
         enum pst_status one = check_stored(file, &configs->configs[i], messages);

@@ -9,7 +9,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* ---- who the others are ---- */
+/* ---- the other brokers ---- */
 
 static struct replica_broker find_known_broker(void *arg, int32_t id)
 {
@@ -73,7 +73,7 @@ void cluster_follow(void *arg, const struct metadata_image *image, const struct 
     free(before);
 }
 
-/* Of struct partition_env, whose argument is the cluster. */
+/* Implements partition_env.isr_wanted. `arg` is the cluster. */
 static void want_isr_change(void *arg, struct partition *partition)
 {
     struct cluster *cluster = arg;
@@ -81,7 +81,7 @@ static void want_isr_change(void *arg, struct partition *partition)
     isr_changes_want(cluster->isr_changes, partition);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 enum pst_status cluster_open(struct cluster *cluster, const struct broker_options *options,
                              struct certificates *certificates, const struct clock *clock,

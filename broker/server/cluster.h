@@ -1,7 +1,7 @@
-/* What a broker that joins controllers has beside one that is alone: connections to the other nodes, who
- * those are, and the replicas it follows and has followed.
+/* The parts that only a broker with controllers has: connections to the other nodes, the state of the
+ * other brokers, replica fetchers and ISR changes.
  *
- * Thread: control, unless said otherwise. */
+ * Thread: control, unless noted otherwise. */
 #ifndef PENSTOCK_BROKER_SERVER_CLUSTER_H
 #define PENSTOCK_BROKER_SERVER_CLUSTER_H
 
@@ -23,32 +23,35 @@ struct known_broker {
 
 struct cluster {
     const struct broker_options *options;
-    struct peers *peers; /* NULL: this broker is alone, and the rest is not used */
+    struct peers *peers; /* NULL: the broker is standalone, and the other fields are unused */
     struct buf *messages;
     struct partition_env partitions;
     struct copy_limits limits;
     struct fetching fetching;
     struct fetchers *fetchers;
     struct isr_changes *isr_changes;
-    pthread_rwlock_t lock; /* a leaf, of the two below */
+    pthread_rwlock_t lock; /* a leaf lock; guards the two fields below */
     struct known_broker *brokers;
     unsigned broker_count;
 };
 
-/* Connects nowhere yet; does nothing where the options name no controllers.  `messages` is used until the
- * start has ended.  PST_INVALID: a setting, which a message names; PST_NOMEM, PST_IO. */
+/* Opens no connection yet, and does nothing if the options name no controllers. `messages` is used until
+ * the broker has started. Fails with PST_INVALID for a bad setting, which a message names, or with
+ * PST_NOMEM or PST_IO. */
 MUST_CHECK enum pst_status cluster_open(struct cluster *cluster, const struct broker_options *options,
                                         struct certificates *certificates, const struct clock *clock,
                                         struct buf *messages);
-/* For log_manager_settings.find_cluster_id: asks the controllers, up to a minute.  Any thread. */
+/* Implements log_manager_settings.find_cluster_id. Asks the controllers for up to
+ * initial.broker.registration.timeout.ms. Any thread. */
 bool cluster_find_id(void *arg, char *ret, size_t size);
-/* Due with the first image that knows this broker, before there are partitions.  PST_NOMEM. */
+/* Call it with the first image that contains this broker, before any partition exists. Fails with
+ * PST_NOMEM. */
 MUST_CHECK enum pst_status cluster_begin(struct cluster *cluster, const struct api_env *api);
-/* A metadata_subscriber, due before that of the partitions. */
+/* A metadata_subscriber. Subscribe it before the replica manager. */
 void cluster_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta);
-/* Every request under way ends, and nothing is followed any more.  Any thread. */
+/* Fails all pending requests and stops replication. Any thread. */
 void cluster_stop(struct cluster *cluster);
-/* After the metadata was closed, and when no worker runs any more. */
+/* Call it after the metadata is closed, when no worker job runs any more. */
 void cluster_close(struct cluster *cluster);
 
 #endif

@@ -1,12 +1,14 @@
-/* Metadata that is older than the records, because it was restored from a copy. */
+/* Repairs metadata that is older than the logs because it was restored from a backup. */
 #ifndef PENSTOCK_BROKER_SERVER_LEADER_EPOCHS_H
 #define PENSTOCK_BROKER_SERVER_LEADER_EPOCHS_H
 
 struct registry;
 struct metadata;
 
-/* A log with records of a later leader epoch than the metadata knows would refuse every write: begins a new
- * epoch there and logs a warning.  Then calls settled(arg), also when that failed, which is logged.
+/* A log whose records have a later leader epoch than the metadata would reject every write. For each such
+ * log, begins a new leader epoch and logs a warning. Then calls settled(arg), even after a failure, which
+ * is logged.
+ *
  * Thread: control. */
 void leader_epochs_settle(struct registry *registry, struct metadata *metadata, void (*settled)(void *arg),
                           void *arg);

@@ -6,7 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* "HOST:NUMBER,..." as option_rules has checked it.  Ends each host with a zero in `text`. */
+/* Parses "HOST:NUMBER,...", which the option rules have validated. Terminates each host with a NUL inside
+ * `text`. */
 static unsigned parse_overrides(char *text, struct ip_limit *ret)
 {
     struct str rest = str_items(str_of(text));

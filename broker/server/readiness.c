@@ -22,8 +22,9 @@ static bool replica_is_offline(const struct api_env *api, const struct metadata_
     return offline;
 }
 
-/* Only replicas that can catch up count.  A partition without a leader may need a broker that is started only
- * once this one is ready, an offline replica needs a repair, and a reassignment may be throttled for days. */
+/* Considers only replicas that can catch up. A partition without a leader may need a broker that is
+ * started only after this one is ready, an offline replica needs a repair, and a reassignment may be
+ * throttled for days. */
 static bool search_lagging_replica(void *arg, const struct metadata_topic *topic)
 {
     struct sync_search *search = arg;

@@ -11,13 +11,13 @@
 #include <strings.h>
 
 #define DIRECTORIES_SINCE   17       /* metadata.version 3.7-IV2 */
-#define FULL_AFTER_ERROR_US 10000000 /* a directory counts as full so long after a write found no space */
+#define FULL_AFTER_ERROR_US 10000000 /* how long a directory counts as full after a write found no space */
 #define COPIES_AT_ONCE      64u
 
 struct dirs_pass {
     struct replica_dirs *dirs;
     const struct metadata_image *image;
-    bool checks_all; /* else only the replicas that have or had a fault */
+    bool checks_all; /* otherwise only the replicas that have or had a fault */
     bool is_clustered;
     const struct log_dir *full[LOG_DIRS_MAX];
     unsigned full_count;
@@ -91,7 +91,8 @@ static void log_mark(const struct partition *partition, enum replica_mark mark,
                  partition->topic, partition->index);
 }
 
-/* Also forgets a loss that is over, and notes a log that has to be copied again. */
+/* Returns the mark that the replica should have in the metadata. Also clears a data loss that has been
+ * repaired, and notes a log that must be copied again. */
 static enum replica_mark choose_mark(struct dirs_pass *pass, struct partition *partition,
                                      const struct metadata_partition *known)
 {
@@ -161,7 +162,8 @@ static void check_replica_dir(struct partition *partition, void *arg)
         must_send = true;
         partition->needs_election = pass->is_clustered && mark == MARK_NONE;
     } else {
-        /* The controllers try an election with each assignment, but judge by the directory before it. */
+        /* The controllers try an election on each assignment, but they look at the previous directory. So
+         * a leaderless partition needs the same assignment a second time. */
         must_send = mark == MARK_NONE && known->leader == METADATA_NO_LEADER &&
                     (partition->needs_election || dirs->last_error != KAFKA_NONE);
         partition->needs_election = false;

@@ -18,7 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define REOPEN_US 10000000 /* between attempts to open a log that has failed to open */
+#define REOPEN_US 10000000 /* between attempts to open a log */
 
 static struct str get_topic_config(const void *configs, struct str name)
 {
@@ -32,7 +32,7 @@ static void resolve_topic(struct replicas *replicas, const struct metadata_image
                          replicas->env->options, ret, ret_min_in_sync);
 }
 
-/* "*", or "PARTITION:BROKER" in a list. */
+/* Returns true if the list is "*" or contains "PARTITION:BROKER". */
 static bool names_replica(struct str list, int32_t partition, int32_t broker)
 {
     struct str item;
@@ -52,7 +52,7 @@ static bool names_replica(struct str list, int32_t partition, int32_t broker)
     return false;
 }
 
-/* Whether operators have limited how fast it is copied (broker/replication/limits.h). */
+/* Notes whether a replication throttle applies to the partition (broker/replication/limits.h). */
 static void note_throttled(const struct replicas *replicas, const struct metadata_image *image,
                            struct partition *partition)
 {
@@ -75,21 +75,22 @@ static void note_throttled(const struct replicas *replicas, const struct metadat
     atomic_store_explicit(&partition->throttled, (uint8_t)sides, memory_order_relaxed);
 }
 
-/* Whether this node has a replica.  One that is alone has all of them, whatever an adopted directory says. */
+/* Returns true if this node has a replica. A standalone broker has all partitions, whatever the metadata
+ * of an adopted directory says. */
 static bool has_replica(const struct replicas *replicas, const struct metadata_partition *partition)
 {
     return replicas->partitions == NULL || metadata_ids_have(partition->replicas, partition->replica_count,
                                                              replicas->partitions->replicas.node_id);
 }
 
-/* Whether it was here before this change of the topic (NULL: there was none). */
+/* Returns true if this node had the replica before the change. `before` is NULL for a new topic. */
 static bool had_replica(const struct replicas *replicas, const struct metadata_topic *before, int32_t index)
 {
     return before != NULL && index < before->partition_count &&
            has_replica(replicas, before->partitions[index]);
 }
 
-/* What an earlier process has reported about the replica, as enum partition_fault. */
+/* Returns the faults (enum partition_fault) that an earlier process reported for the replica. */
 static uint8_t reported_faults(const struct replicas *replicas, const struct metadata_partition *partition)
 {
     enum replica_mark mark = replica_mark_of(partition, replicas->env->node_id);
@@ -97,7 +98,8 @@ static uint8_t reported_faults(const struct replicas *replicas, const struct met
     return mark == MARK_GAPS ? PARTITION_HAS_GAPS : mark == MARK_INCOMPLETE ? PARTITION_INCOMPLETE : 0;
 }
 
-/* What opening the log of a replica that existed before has found, as enum partition_fault. */
+/* Returns the faults (enum partition_fault) that were found when the log of an existing replica was
+ * opened. */
 static uint8_t found_faults(struct replicas *replicas, struct str topic,
                             const struct metadata_partition *partition)
 {
@@ -111,7 +113,8 @@ static uint8_t found_faults(struct replicas *replicas, struct str topic,
 
     if (loss == LOG_LOSS_NONE || partition->replica_count == 1)
         return 0;
-    /* A topic that was created while this broker was down has no folder either, and does not count on it. */
+    /* A missing folder alone proves no loss, because a topic created while this broker was down has none
+     * either. But then the broker is in neither its ISR nor its ELR. */
     replicas->has_lost_records |= loss == LOG_LOSS_TAIL || loss == LOG_LOSS_GAPS ||
                                   metadata_ids_have(partition->isr, partition->isr_count, node_id) ||
                                   metadata_ids_have(partition->eligible, partition->eligible_count, node_id);
@@ -122,7 +125,7 @@ static uint8_t found_faults(struct replicas *replicas, struct str topic,
     return loss == LOG_LOSS_GAPS ? PARTITION_HAS_GAPS : PARTITION_INCOMPLETE;
 }
 
-/* is_new: the replica was assigned to this broker just now. */
+/* `is_new` means that the replica has just been assigned to this broker. */
 static void add_replica(struct replicas *replicas, const struct metadata_image *image,
                         const struct metadata_topic *topic, int32_t index, int32_t min_in_sync,
                         struct log *log, bool is_new)
@@ -147,30 +150,30 @@ fail:
               index);
 }
 
-/* The directory of this node's replica by the metadata; zero: unknown. */
+/* Returns the directory that the metadata has for this node's replica, or the zero id if it is unknown. */
 static struct uuid assigned_directory(const struct replicas *replicas,
                                       const struct metadata_partition *partition)
 {
-    static const uint8_t reserved[15] = {0}; /* unassigned, lost, migrating: the last byte differs */
+    static const uint8_t reserved[15] = {0}; /* UNASSIGNED, LOST and MIGRATING differ only in the last byte */
     struct uuid id = metadata_replica_directory(partition, replicas->env->node_id);
 
     return memcmp(id.bytes, reserved, sizeof reserved) != 0 ? id : (struct uuid){{0}};
 }
 
-/* A partition that existed before, but whose directory the metadata does not know, may be in one that is
- * offline. */
+/* If the metadata does not know the directory of an existing partition, the partition may be in an offline
+ * directory. */
 static bool may_be_offline(const struct replicas *replicas, const struct log_wanted *wanted)
 {
     return uuid_is_zero(&wanted->directory) && !log_manager_is_complete(replicas->env->logs);
 }
 
-/* Some partitions of a topic: [from, to). */
+/* A range [from, to) of a topic's partitions. */
 struct part_range {
     int32_t from;
     int32_t to;
 };
 
-/* Opens or creates the missing logs of the partitions that were not here before; failures are logged. */
+/* Opens or creates the missing logs of the partitions that are new on this node. Logs any failure. */
 static void open_missing_logs(struct replicas *replicas, const struct metadata_topic *topic,
                               struct part_range range, const struct metadata_topic *before,
                               const struct log_config *config, bool new)
@@ -250,7 +253,7 @@ static unsigned add_range(struct replicas *replicas, const struct metadata_image
 
 /* ---- topics with many new partitions ---- */
 
-/* So many are made at once: the control thread serves others before the next. */
+/* The number of partitions created in one step. The control thread runs other jobs between steps. */
 #define MADE_AT_ONCE 256
 
 struct unmade {
@@ -285,7 +288,7 @@ static void make_some(struct worker_job *job)
     const struct metadata_image *image = metadata_acquire(replicas->env->metadata);
     const struct metadata_topic *topic = metadata_topic_find_by_id(image, &first->topic_id);
 
-    if (topic == NULL || replicas->env->health->state == HEALTH_STOPPING) /* the next start makes them */
+    if (topic == NULL || replicas->env->health->state == HEALTH_STOPPING) /* the next start creates them */
         first->range.from = first->range.to;
     else
         make_range(replicas, image, topic, cut_range(&first->range));
@@ -301,7 +304,7 @@ static void make_some(struct worker_job *job)
         workers_submit(replicas->env->control, job);
 }
 
-/* False: out of memory. */
+/* Returns false if out of memory. */
 static bool make_later(struct replicas *replicas, const struct metadata_topic *topic, struct part_range range)
 {
     struct unmade *unmade = calloc(1, sizeof *unmade);
@@ -316,14 +319,14 @@ static bool make_later(struct replicas *replicas, const struct metadata_topic *t
     return true;
 }
 
-/* Those that are here now, and were not before. */
+/* Adds the topic's replicas that are new on this node, and returns their number. */
 static unsigned add_replicas(struct replicas *replicas, const struct metadata_image *image,
                              const struct metadata_topic *topic, const struct metadata_topic *before)
 {
     struct part_range all = {0, topic->partition_count};
     struct part_range new = {before == NULL ? 0 : before->partition_count, topic->partition_count};
 
-    /* coordinators expect the partitions of their topics to be there */
+    /* internal topics are created at once, because coordinators expect all their partitions */
     if (replicas->serving && !topic->internal && new.to - new.from > MADE_AT_ONCE) {
         int32_t first_end = cut_range(&new).to;
 
@@ -333,11 +336,11 @@ static unsigned add_replicas(struct replicas *replicas, const struct metadata_im
     return add_range(replicas, image, topic, all, before);
 }
 
-/* Opening the logs of all topics. */
+/* The state for opening the logs of all topics. */
 struct loading {
     struct replicas *replicas;
     const struct metadata_image *image;
-    const struct metadata_topic *topic; /* of the last partition, with its settings */
+    const struct metadata_topic *topic; /* the topic of the previous partition; `config` has its settings */
     struct log_config config;
     unsigned stray_count;
 };
@@ -408,8 +411,8 @@ void replicas_tick(struct replicas *replicas)
     workers_submit(replicas->env->control, &control->job);
 }
 
-/* The partition can no longer be found; whoever still holds it sees `deleted`.  Its log is deleted once they
- * have let go. */
+/* The partition has already left the registry, and the remaining holders see `deleted`. Waits until they
+ * have released it, then deletes its log. */
 static void drop_partition(struct partition *partition, void *arg)
 {
     struct replicas *replicas = arg;
@@ -425,7 +428,8 @@ static void drop_partition(struct partition *partition, void *arg)
     partition_unref(partition);
 }
 
-/* The empty log is incomplete until it has caught up.  A crash in between leaves the mark that led here. */
+/* The empty log counts as incomplete until it has caught up. If the broker crashes in between, the
+ * metadata still has the mark that caused the copy. */
 static void copy_replica_again(struct replica_dirs *dirs, const struct uuid *topic_id, int32_t index)
 {
     struct replicas *replicas = CONTAINER_OF(dirs, struct replicas, dirs);
@@ -482,14 +486,15 @@ static void reconfigure_topic(struct replicas *replicas, const struct metadata_i
     for (int32_t i = 0; topic != NULL && i < topic->partition_count; i++) {
         if (registry_find_by_id(replicas->env->registry, &topic->id, i, &partition) != PST_OK)
             continue;
-        if (!is_tiered && partition_log(partition) != NULL) /* an open log has all its records, and goes on */
+        /* an open log has all its records and stays in use */
+        if (!is_tiered && partition_log(partition) != NULL)
             is_tiered = tiered_storage_refuses(image, name);
         reconfigure_partition(partition, &r);
         partition_unref(partition);
     }
 }
 
-/* The partitions that were here before, as they are now.  Returns how many have left. */
+/* Updates the replicas that this node already had. Returns how many were reassigned away. */
 static unsigned update_replicas(struct replicas *replicas, const struct metadata_image *image,
                                 const struct metadata_topic *before, const struct metadata_topic *topic)
 {
@@ -539,7 +544,7 @@ static void topic_metadata_changed(void *arg, const struct metadata_image *image
     if (dropped > 0)
         log_manager_forget_deleted(replicas->env->logs);
     if (added > 0 &&
-        log_manager_dir_count(replicas->env->logs) > 1) /* with one directory, the metadata knows it */
+        log_manager_dir_count(replicas->env->logs) > 1) /* with one directory the metadata already knows it */
         replica_dirs_changed(&replicas->dirs);
     for (unsigned i = 0; i < delta->config_count; i++) {
         if (delta->configs[i].type == METADATA_RESOURCE_TOPIC)

@@ -1,7 +1,7 @@
-/* The partitions of this node, with their logs: opened at the start, then created, configured and deleted as
- * the metadata changes.
+/* Manages this node's partitions and their logs: opens them at startup, then creates, configures and
+ * deletes them as the metadata changes.
  *
- * Thread: control, unless said otherwise. */
+ * Thread: control, unless noted otherwise. */
 #ifndef PENSTOCK_BROKER_SERVER_REPLICA_MANAGER_H
 #define PENSTOCK_BROKER_SERVER_REPLICA_MANAGER_H
 
@@ -18,26 +18,26 @@ struct partition_env;
 
 struct replicas {
     const struct api_env *env;
-    const struct partition_env *partitions; /* NULL: this broker is alone; set before replicas_load */
-    struct fetchers *fetchers;    /* they look for a partition when the metadata changes; NULL: alone */
-    _Atomic bool logs_missing;    /* some could not be created for lack of space */
-    _Atomic int64_t reopen_at_us; /* when those that failed for other reasons are tried again; monotonic */
-    bool has_lost_records;        /* loading has disproved a clean shutdown */
-    bool serving;                 /* the logs in the directories are open */
-    struct list unmade;           /* partitions of large topics, in the order they are made */
-    struct worker_job making;     /* queued unless that is empty */
+    const struct partition_env *partitions; /* NULL if standalone; set before replicas_load */
+    struct fetchers *fetchers;    /* told of partitions added outside a metadata change; NULL if standalone */
+    _Atomic bool logs_missing;    /* some logs could not be created for lack of space */
+    _Atomic int64_t reopen_at_us; /* when to retry logs that failed for other reasons; monotonic */
+    bool has_lost_records;        /* loading found that records are missing despite a clean shutdown */
+    bool serving;                 /* the existing logs have been opened */
+    struct list unmade;           /* partitions of large topics that have yet to be created, in order */
+    struct worker_job making;     /* queued while that list is not empty */
     struct making_progress progress;
     struct replica_dirs dirs;
 };
 
 void replicas_init(struct replicas *replicas, const struct api_env *env);
-/* Opens the logs in the log directories and follows the metadata from then on.  Once, after the broker was
+/* Opens the logs in the log directories and subscribes to the metadata. Call it once, after the broker has
  * registered. */
 MUST_CHECK enum pst_status replicas_load(struct replicas *replicas);
-/* Applies changed options of the broker to the topics that do not override them. */
+/* Applies changed broker options to the topics that do not override them. */
 void replicas_reconfigure(struct replicas *replicas, const struct metadata_image *image);
-/* Tries again what has failed: opening logs, and reporting their directories.  About once a second; any
- * thread. */
+/* Retries failed attempts to open logs and to report their directories. Call it about once a second, from
+ * any thread. */
 void replicas_tick(struct replicas *replicas);
 
 #endif

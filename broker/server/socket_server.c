@@ -19,7 +19,7 @@ static void turn_end(void *arg)
     partition_readers_turn_end(&api_loop->fetches_ready);
 }
 
-/* A loop more than there are processors would only mean that a record wakes two threads on its way. */
+/* The default is one loop per CPU. With more, a record would only wake two threads on its way. */
 static unsigned loops_wanted(const struct broker_options *options)
 {
     long count = options->num_network_threads > 0 ? options->num_network_threads : cpu_count_allowed();
@@ -66,7 +66,8 @@ static const char *listen_advice(enum pst_status status)
     }
 }
 
-/* The default is for machines that have the memory. */
+/* Caps the default of queued.max.request.bytes at a quarter of the memory. An explicit value is used as it
+ * is. */
 static int64_t frame_memory_bytes(const struct broker_options *options)
 {
     int64_t share = (int64_t)(memory_size_bytes() / 4);
@@ -84,7 +85,7 @@ static struct tls_context *give_context(void *data)
     return certificates_context(context->env->certificates, context->index);
 }
 
-/* The quotas are made after the listeners are opened, and before connections are accepted. */
+/* The quotas are created after the listeners are opened, but before connections are accepted. */
 static int32_t ask_quotas(void *arg, const struct sockaddr_storage *peer)
 {
     const struct network *network = arg;
@@ -176,7 +177,7 @@ enum pst_status network_listen(struct network *network, struct buf *messages)
     return PST_OK;
 }
 
-/* Before anything listens: what cannot be served must not be offered. */
+/* Runs before any listener is opened, so that the broker never offers TLS that it cannot serve. */
 static enum pst_status open_encryption(struct network *network, struct buf *messages)
 {
     const struct broker_options *options = network->api->options;
@@ -191,7 +192,7 @@ static enum pst_status open_encryption(struct network *network, struct buf *mess
     return status;
 }
 
-/* What all listeners share. */
+/* Sets up the connection limits that all listeners share. */
 static enum pst_status open_admission(struct network *network, struct buf *messages)
 {
     const struct broker_options *options = network->api->options;
@@ -372,11 +373,11 @@ void network_close(struct network *network)
     if (network->api == NULL)
         return;
     for (unsigned i = 0; i < network->loop_count; i++)
-        loop_deliver_late(network->loops[i]); /* mail of a failed start refers to the listeners */
+        loop_deliver_late(network->loops[i]); /* after a failed start, the mail refers to the listeners */
     for (unsigned i = 0; i < network->listen.count; i++)
         listener_close(network->listeners[i]); /* while the loops' event bases exist */
     for (unsigned i = 0; i < network->loop_count; i++)
-        loop_free(network->loops[i]); /* ends calls whose answers arrived late */
+        loop_free(network->loops[i]); /* ends calls whose responses arrived late */
     for (unsigned i = 0; i < network->loop_count; i++)
         api_loop_free(network->api_loops[i]);
     handshakes_free(network->handshakes);

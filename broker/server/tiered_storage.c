@@ -12,7 +12,7 @@
 #include <strings.h>
 #include <unistd.h>
 
-/* Kafka creates it in one log directory when remote.log.storage.system.enable is set. */
+/* Kafka creates this folder in one log directory when remote.log.storage.system.enable is set. */
 #define REMOTE_INDEX_CACHE "remote-log-index-cache"
 
 static bool find_index_cache(const char *const *dirs, unsigned count, char ret[PATH_MAX])
@@ -23,7 +23,7 @@ static bool find_index_cache(const char *const *dirs, unsigned count, char ret[P
     return false;
 }
 
-/* The base offset of a partition's first segment; -1: it has none. */
+/* Returns the base offset of a partition's first segment, or -1 if it has none. */
 static int64_t first_local_offset(const char *dir, const struct offset_checkpoint_entry *entry)
 {
     char path[PATH_MAX];

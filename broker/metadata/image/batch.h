@@ -1,4 +1,4 @@
-/* Batches of the metadata log, as its files and the controllers' answers hold them. */
+/* Record batches of the metadata log, as they appear in its files and in the controllers' Fetch responses. */
 #ifndef PENSTOCK_BROKER_METADATA_IMAGE_BATCH_H
 #define PENSTOCK_BROKER_METADATA_IMAGE_BATCH_H
 
@@ -10,12 +10,13 @@
 
 #define MD_REASON_MAX 1024u
 
-/* Gets batches in order, after their CRC and offsets were checked.  `batch` is borrowed.  Anything but PST_OK
- * ends the reading with that status; `reason` (of MD_REASON_MAX bytes) may say why. */
+/* Receives batches in order, after their CRC and offsets were checked. `batch` is borrowed. Any status
+ * other than PST_OK stops the reading with that status; the callback may explain it in `reason`
+ * (MD_REASON_MAX bytes). */
 typedef enum pst_status (*md_batch_reader)(void *arg, const void *batch, const struct record_batch_info *info,
                                            bool from_snapshot, char *reason);
 
-/* Whether the batch at `at` is complete and intact. */
+/* Returns true if the batch at `at` is complete and its CRC matches. */
 static inline bool md_batch_is_good(const void *at, size_t left, struct record_batch_info *ret)
 {
     return record_batch_read_header(at, left, ret) == PST_OK && ret->size_bytes <= left &&

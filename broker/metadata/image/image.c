@@ -48,7 +48,8 @@ struct metadata_image *image_derive(const struct metadata_image *base)
 
 void metadata_hold(const struct metadata_image *image)
 {
-    struct metadata_image *held = (struct metadata_image *)(uintptr_t)image; /* only the count changes */
+    /* only the reference count changes */
+    struct metadata_image *held = (struct metadata_image *)(uintptr_t)image;
 
     atomic_fetch_add_explicit(&held->references, 1, memory_order_relaxed);
 }
@@ -192,7 +193,7 @@ const struct metadata_configs *metadata_configs_find(const struct metadata_image
     char *key = configs_resource_key(type, name, &length);
     const struct metadata_configs *configs = NULL;
 
-    BUG_ON(key == NULL); /* nothing works without these few hundred bytes */
+    BUG_ON(key == NULL); /* the broker cannot work without a few hundred bytes */
     configs = shared_map_find(&image->configs, str_of_bytes(key, length));
     free(key);
     return configs;

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define CHANGE_ARENA_BYTES (16u << 20) /* for one decoded record, of the largest size a batch can hold */
+#define CHANGE_ARENA_BYTES (16u << 20) /* fits the largest record of a batch, decoded */
 
 enum pst_status image_change_begin(const struct metadata_image *base, struct image_change *ret)
 {
@@ -92,7 +92,7 @@ static enum pst_status topic_is_whole(struct image_change *change, const struct 
     return PST_OK;
 }
 
-/* Deleted topics first: one that was made since may have the same name. */
+/* Lists deleted topics first, because a topic created later may have the same name. */
 static enum pst_status list_topic_changes(struct image_change *change)
 {
     size_t cursor = 0;
@@ -125,7 +125,8 @@ static enum pst_status list_topic_changes(struct image_change *change)
     return PST_OK;
 }
 
-/* Settings of a topic that this change creates or deletes: subscribers learn of the topic itself. */
+/* The delta omits the settings of a topic that this change creates or deletes, because subscribers are
+ * notified of the topic itself. */
 static bool topic_is_new_or_gone(const struct image_change *change, struct str name)
 {
     const struct metadata_topic *before = metadata_topic_find(change->base, name);
@@ -187,7 +188,7 @@ static enum pst_status list_record_changes(struct image_change *change)
     return PST_OK;
 }
 
-/* Both images have them ascending by id. */
+/* Merges the broker lists of both images, which are sorted by id. */
 static enum pst_status list_broker_changes(struct image_change *change)
 {
     const struct metadata_image *base = change->base;
@@ -237,7 +238,8 @@ static enum pst_status touch_topic(struct image_change *change, const struct uui
     return hashmap_put(change->topics, str_of_bytes(id->bytes, sizeof id->bytes), change);
 }
 
-/* The topic's entry that this change may alter, in both tables: made on first use.  *ret is borrowed. */
+/* Gets the topic entry that this change may modify. On first use, copies the entry into both tables. *ret
+ * is borrowed. */
 static enum pst_status own_topic(struct image_change *change, const struct uuid *id,
                                  struct metadata_topic **ret)
 {
@@ -374,7 +376,8 @@ fail:
     return status;
 }
 
-/* The entry of a resource's settings that this change may alter: made on first use.  *ret is borrowed. */
+/* Gets the resource's config entry that this change may modify, and creates or copies it on first use.
+ * *ret is borrowed. */
 static enum pst_status own_configs(struct image_change *change, enum metadata_resource type, struct str name,
                                    struct metadata_configs **ret)
 {

@@ -67,7 +67,7 @@ static bool partition_entry_equal(const struct metadata_partition *a, const stru
         if (counts[i][0] != counts[i][1])
             return false;
     }
-    /* all lists lie behind each other, the directories last */
+    /* the lists are contiguous in memory, and the directories come last */
     return memcmp(a->replicas, b->replicas,
                   (size_t)(a->last_eligible + a->last_eligible_count - a->replicas) * sizeof(int32_t)) == 0 &&
            (a->directories == NULL ||
@@ -177,7 +177,6 @@ void configs_entry_unref(void *value)
     free(configs);
 }
 
-/* The key of a resource in tables: "2:name". */
 char *configs_resource_key(enum metadata_resource type, struct str name, size_t *ret_length)
 {
     size_t room = RESOURCE_TYPE_DIGITS + name.length + 1;
@@ -366,13 +365,13 @@ static struct str kept_entry_key(const void *value)
     return ((const struct kept_record *)value)->key;
 }
 
-/* The entry without the id that it was given. */
+/* The key is the encoded ACL without its id, so that equal ACLs have equal keys. */
 static struct str acl_entry_key(const void *value)
 {
     struct str record = ((const struct kept_record *)value)->record;
     size_t at = 0;
 
-    for (int varints = 0; varints < 3; at++) /* frame version, type and version */
+    for (int varints = 0; varints < 3; at++) /* skip frame version, type and version */
         varints += (record.at[at] & 0x80) == 0;
     at += sizeof(struct uuid);
     return str_of_bytes(record.at + at, record.length - at);

@@ -1,31 +1,32 @@
-/* The entries in the tables of an image: topics, partitions, settings, brokers and kept records, all
- * reference-counted.  Only the change that made an entry may alter it, before any other thread can see it. */
+/* The entries in the tables of an image: topics, partitions, settings, brokers and opaque records, all
+ * reference-counted. Only the change that created an entry may modify it, and only before another thread
+ * can see it. */
 #ifndef PENSTOCK_BROKER_METADATA_IMAGE_IMAGE_ENTRIES_H
 #define PENSTOCK_BROKER_METADATA_IMAGE_IMAGE_ENTRIES_H
 
 #include "broker/metadata/image/image.h"
 #include "common/persistent_map.h"
 
-/* A record we store without acting on it (ACLs, SCRAM, quotas, tokens, controllers), so that snapshots keep
- * it. */
+/* A record that the image stores in its encoded form (ACLs, SCRAM credentials, quotas, delegation tokens,
+ * controllers), so that snapshots preserve it. */
 struct kept_record {
     _Atomic unsigned references;
     struct str key;    /* record type and identity */
     struct str record; /* the framed value */
 };
 
-/* Drops one reference; true: it was the last. */
+/* Drops one reference. Returns true if it was the last. */
 bool entry_unref(_Atomic unsigned *references);
 
-/* The tables; references and keys of their entries. */
+/* For each table, the functions that get an entry's key and count its references. */
 extern const struct shared_map_kind topics_by_name_kind;
 extern const struct shared_map_kind topics_by_id_kind;
 extern const struct shared_map_kind configs_kind;
 extern const struct shared_map_kind kept_kind;
-extern const struct shared_map_kind acls_kind; /* kept records, too */
+extern const struct shared_map_kind acls_kind; /* its entries are opaque records too */
 
-/* `new` and `copy` return NULL when out of memory; `change` is the number of the change that may alter the
- * entry. */
+/* The `new` and `copy` functions return NULL if out of memory. `change` is the number of the change that
+ * may modify the entry. */
 
 struct metadata_topic *topic_entry_new(struct str name, const struct uuid *id, uint64_t change,
                                        int32_t capacity);
@@ -35,24 +36,26 @@ void topic_entry_ref(void *topic);
 void topic_entry_unref(void *topic);
 struct str topic_entry_id(const void *topic);
 
-/* The key of a resource in its table, malloc'ed: "2:name". */
+/* Returns a resource's key in the config table, such as "2:name". The caller frees it. */
 char *configs_resource_key(enum metadata_resource type, struct str name, size_t *ret_length);
 struct metadata_configs *configs_entry_new(enum metadata_resource type, struct str name, uint64_t change);
 struct metadata_configs *configs_entry_copy(const struct metadata_configs *from, uint64_t change);
 void configs_entry_unref(void *configs);
 struct str configs_entry_key(const void *configs);
-/* Where the setting is, or where it would be inserted. */
+/* Returns the index of the setting, or the index at which it would be inserted. */
 unsigned configs_entry_place(const struct metadata_configs *configs, struct str name, bool *ret_there);
 MUST_CHECK enum pst_status configs_entry_put(struct metadata_configs *configs, struct str name,
                                              struct str value);
 void configs_entry_take(struct metadata_configs *configs, struct str name);
 
-/* Calls fn for every struct kept_record of the image, in no order, until it returns false; false then. */
+/* Calls `fn` for every struct kept_record of the image, in no particular order. Stops and returns false as
+ * soon as `fn` returns false. */
 bool image_each_kept(const struct metadata_image *image, bool (*fn)(void *arg, void *kept), void *arg);
 struct kept_record *kept_entry_new(struct str key, struct str record);
 void kept_entry_unref(void *kept);
 
-/* A partition whose arrays have room for these counts; the arrays are not filled.  NULL: out of memory. */
+/* partition_entry_new allocates a partition with arrays of these lengths and leaves the arrays for the
+ * caller to fill. It returns NULL if out of memory. */
 struct partition_counts {
     int32_t replicas, isr, removing, adding, eligible, last_eligible;
     bool directories;
@@ -60,7 +63,8 @@ struct partition_counts {
 struct metadata_partition *partition_entry_new(const struct partition_counts *counts);
 void partition_entry_unref(struct metadata_partition *partition);
 
-/* A broker with room for these counts; strings are views into `record`, which is copied. */
+/* Allocates a broker with arrays of these lengths and a copy of `record`. The caller points the broker's
+ * strings into that copy. */
 struct metadata_broker *broker_entry_new(unsigned endpoint_count, unsigned directory_count,
                                          struct str record);
 void broker_entry_unref(struct metadata_broker *broker);

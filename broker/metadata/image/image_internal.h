@@ -1,4 +1,4 @@
-/* The inside of an image, for the code that builds one. */
+/* The fields of an image, for the code that builds one. */
 #ifndef PENSTOCK_BROKER_METADATA_IMAGE_IMAGE_INTERNAL_H
 #define PENSTOCK_BROKER_METADATA_IMAGE_IMAGE_INTERNAL_H
 
@@ -21,21 +21,21 @@ struct metadata_image {
     struct shared_map topics_by_id;
     struct shared_map configs;
     struct shared_map kept;
-    struct shared_map acls; /* those of `kept` that are access control entries, by what they say */
+    struct shared_map acls; /* the ACL records of `opaque`, keyed by their content */
     size_t partition_total;
     unsigned broker_count;
     unsigned broker_capacity;
-    struct metadata_broker **brokers; /* ascending by id */
+    struct metadata_broker **brokers; /* sorted by id */
     unsigned feature_count;
-    struct image_feature features[FEATURES_MAX]; /* ascending by name */
+    struct image_feature features[FEATURES_MAX]; /* sorted by name */
     int64_t next_producer_id;
 };
 
-struct metadata_image *image_new(void); /* empty; NULL: out of memory */
+struct metadata_image *image_new(void); /* empty; NULL if out of memory */
 struct metadata_image *
-image_derive(const struct metadata_image *base); /* shares everything; NULL: out of memory */
+image_derive(const struct metadata_image *base); /* shares all entries; NULL if out of memory */
 
-/* Where the broker or the feature is, or where it would be inserted. */
+/* Return the index of the broker or feature, or the index at which it would be inserted. */
 unsigned image_broker_place(const struct metadata_image *image, int32_t id);
 unsigned image_feature_place(const struct metadata_image *image, struct str name, bool *ret_there);
 

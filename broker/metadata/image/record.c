@@ -158,7 +158,7 @@ static enum pst_status apply_partition_record(struct image_change *change, const
     return change_put_partition(change, &r->topic_id, p);
 }
 
-/* A partition's list after a change: the record's if it has one, else the old one. */
+/* One of a partition's lists after a change: the record's list if it has one, otherwise the old list. */
 struct id_list {
     const int32_t *ids;
     int32_t count;
@@ -169,7 +169,7 @@ static struct id_list newer(const int32_t *ids, int32_t count, const int32_t *ol
     return count < 0 ? (struct id_list){old, old_count} : (struct id_list){ids, count};
 }
 
-/* Replicas that stay keep their directory; new ones have none yet (the zero id). */
+/* Existing replicas keep their directory. New replicas have none yet (the zero id). */
 static void carry_directories(struct metadata_partition *to, const struct metadata_partition *from)
 {
     for (int32_t i = 0; i < to->replica_count; i++) {
@@ -291,8 +291,7 @@ static enum pst_status apply_clear_elr(struct image_change *change, const void *
                  STR_FORMAT(record->topic_name));
         return PST_CORRUPT;
     }
-    topics =
-        metadata_topics_sorted(change->next, &count); /* none of them is freed: base or change hold them */
+    topics = metadata_topics_sorted(change->next, &count); /* the base image or the change keeps them alive */
     if (topics == NULL)
         return PST_NOMEM;
     for (size_t i = 0; i < count && status == PST_OK; i++) {
@@ -320,7 +319,8 @@ static enum pst_status apply_config(struct image_change *change, const void *mes
                              record->name, record->value);
 }
 
-/* The features that we can read.  An unknown one above level 0 may change the meaning of any record. */
+/* The features whose records Penstock can read. An unknown feature above level 0 could change the meaning
+ * of any record. */
 static const struct {
     const char *name;
     int16_t level_max;
@@ -374,7 +374,7 @@ static enum pst_status apply_nothing(struct image_change *change, const void *me
 
 /* ---- brokers ---- */
 
-/* The same text in the copy of the frame. */
+/* Translates `part`, a string inside `value`, to the same string inside the broker's copy of the record. */
 static struct str moved(const struct metadata_broker *broker, struct str value, struct str part)
 {
     if (part.length == 0)
@@ -414,7 +414,7 @@ static enum pst_status apply_register_broker(struct image_change *change, const 
     return put_broker(change, message, value);
 }
 
-/* The registration of a broker as a message to change. */
+/* Decodes a broker's registration record so that the caller can modify it. */
 static enum pst_status broker_message(struct image_change *change, int32_t id, int64_t epoch,
                                       struct register_broker_record *ret, int16_t *ret_version)
 {
@@ -521,7 +521,7 @@ static enum pst_status apply_unregister(struct image_change *change, const void 
     return PST_OK;
 }
 
-/* ---- stored for snapshots: "type:identity" ---- */
+/* ---- opaque records, stored under "type:identity" ---- */
 
 struct str record_ace_key(const struct uuid *id, char ret[ACE_KEY_BYTES])
 {
@@ -541,7 +541,7 @@ static enum pst_status keep_by(struct image_change *change, struct buf *key, str
     return status;
 }
 
-/* `acls` follows `kept`, which has the entries by id. */
+/* Updates both tables: `opaque` holds the ACLs by id, and `acls` holds them by content. */
 static enum pst_status keep_ace(struct image_change *change, const struct uuid *id, struct str value,
                                 bool keep)
 {
@@ -644,7 +644,7 @@ void record_quota_key(struct client_quota_record *record, struct buf *out)
 {
     buf_append_text(out, "quota:");
     put_counted(out, record->key);
-    if (record->entity_count > 1) /* its parts may be in any order */
+    if (record->entity_count > 1) /* the parts of an entity may come in any order */
         qsort(record->entity, (size_t)record->entity_count, sizeof record->entity[0],
               compare_record_entities);
     for (int32_t i = 0; i < record->entity_count; i++) {
@@ -655,7 +655,8 @@ void record_quota_key(struct client_quota_record *record, struct buf *out)
 
 static enum pst_status apply_quota(struct image_change *change, const void *message, struct str value)
 {
-    struct client_quota_record *record = (struct client_quota_record *)(uintptr_t)message; /* the arena's */
+    /* the arena's memory is writable */
+    struct client_quota_record *record = (struct client_quota_record *)(uintptr_t)message;
     struct buf key;
 
     buf_init(&key, IDENTITY_BYTES_MAX);
@@ -663,7 +664,7 @@ static enum pst_status apply_quota(struct image_change *change, const void *mess
     return keep_by(change, &key, value, !record->remove);
 }
 
-/* ---- the table ---- */
+/* ---- dispatch by record type ---- */
 
 static const struct record_row {
     enum metadata_record_type type;

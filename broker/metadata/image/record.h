@@ -1,7 +1,8 @@
-/* Records of the metadata log: the frame around a message, and what each kind does to an image.
+/* Records of the metadata log: the frame around each message, and the effect of each record type on an
+ * image.
  *
- * Frame of a record's value: uvarint frame version 1, uvarint record type, uvarint version, message; nothing
- * follows. */
+ * A record's value is: uvarint frame version (1), uvarint record type, uvarint version, and the message.
+ * No bytes may follow. */
 #ifndef PENSTOCK_BROKER_METADATA_IMAGE_RECORD_H
 #define PENSTOCK_BROKER_METADATA_IMAGE_RECORD_H
 
@@ -39,29 +40,33 @@ enum metadata_record_type {
     RECORD_UNREGISTER_CONTROLLER = 29,
 };
 
-/* Appends the framed message.  Outcomes as message_encode. */
+/* Appends the framed message to `out`. Returns the same errors as message_encode. */
 MUST_CHECK enum pst_status record_frame(enum metadata_record_type type, int16_t version,
                                         const struct message_schema *schema, const void *message,
                                         struct buf *out);
 
-/* The type of a framed record.  PST_UNSUPPORTED: another frame version; PST_CORRUPT: no frame. */
+/* Reads the type of a framed record. Fails with PST_UNSUPPORTED for another frame version, or with
+ * PST_CORRUPT if the frame is malformed. */
 MUST_CHECK enum pst_status record_type(struct str value, int16_t *ret_type);
 
 bool record_is_of(struct str value, enum metadata_record_type type);
-/* A framed record as its message, in the arena; texts are views into `value`.  NULL: malformed or no memory.
- */
+/* Decodes a framed record into the arena. The message's strings point into `value`. Returns NULL if the
+ * record is malformed or memory runs out. */
 const void *record_read(struct str value, const struct message_schema *schema, struct arena *arena);
-/* The key under which an access control entry is kept. */
+/* The key under which the image stores an access control entry. */
 #define ACE_KEY_START "ace:"
 #define ACE_KEY_BYTES (sizeof ACE_KEY_START - 1 + sizeof(struct uuid))
 struct str record_ace_key(const struct uuid *id, char ret[ACE_KEY_BYTES]);
-/* The key under which a quota is kept; sorts record->entity. */
+/* record_quota_key appends the key under which the image stores a quota. It sorts record->entity. */
 struct client_quota_record;
 void record_quota_key(struct client_quota_record *record, struct buf *out);
 
-/* Applies one framed record that is not part of the transaction brackets (23 to 25: the caller's).
- * PST_UNSUPPORTED: a type, version or feature level we do not know; PST_CORRUPT: malformed, or it contradicts
- * the image; PST_NOMEM.  change->text says why; the change must then be abandoned. */
+/* Applies one framed record. The caller handles the records that begin, end or abort a transaction (types
+ * 23 to 25).
+ *
+ * Fails with PST_UNSUPPORTED for an unknown type, version or feature level, with PST_CORRUPT if the record
+ * is malformed or contradicts the image, or with PST_NOMEM. Then change->text has the reason, and the
+ * caller must abandon the change. */
 MUST_CHECK enum pst_status record_apply(struct image_change *change, struct str value);
 
 #endif

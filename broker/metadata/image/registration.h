@@ -1,4 +1,4 @@
-/* What a broker says of itself when it joins. */
+/* What a broker reports about itself when it registers. */
 #ifndef PENSTOCK_BROKER_METADATA_IMAGE_REGISTRATION_H
 #define PENSTOCK_BROKER_METADATA_IMAGE_REGISTRATION_H
 
@@ -6,19 +6,20 @@
 
 #include <sys/stat.h>
 
-#define DIRECTORIES_MAX 64u /* of a broker */
+#define DIRECTORIES_MAX 64u /* per broker */
 
 struct metadata_registration {
-    const struct metadata_endpoint *endpoints; /* advertised */
+    const struct metadata_endpoint *endpoints; /* the advertised listeners */
     unsigned endpoint_count;
     const struct uuid *directories; /* directory.id of each online log directory */
     unsigned directory_count;
     struct str rack; /* null: none */
-    bool unclean;    /* the last stop was not clean: every partition we lead gets a new leader epoch */
-    /* The epoch under which this broker stopped cleanly, as all log directories say; -1: it did not, or never
-     * ran.  Controllers take replicas of any other epoch for incomplete. */
+    bool unclean;    /* after an unclean shutdown, each partition led here gets a new leader epoch */
+    /* The broker epoch of the last clean shutdown, if all log directories agree on it. It is -1 after an
+     * unclean shutdown or before the first start. Unless it matches the previous registration, the
+     * controllers assume that the replicas may be incomplete. */
     int64_t previous_broker_epoch;
-    /* The locked file of the log directory that holds the metadata (see incarnation.h); zeroed: unknown. */
+    /* The locked file of the log directory that holds the metadata (see incarnation.h). Zeroed if unknown. */
     struct stat lock;
 };
 

@@ -1,5 +1,5 @@
-/* Batches of the metadata log, as records that change an image.  Metadata transactions become visible at
- * their end, or not at all.
+/* Applies batches of the metadata log to the next image. A metadata transaction becomes visible at its
+ * end, or not at all.
  *
  * Thread: control. */
 #ifndef PENSTOCK_BROKER_METADATA_IMAGE_REPLAY_H
@@ -11,23 +11,24 @@
 struct replay {
     struct image_change change;
     bool in_transaction;
-    unsigned applied;      /* records that may have changed something */
+    unsigned applied;      /* the number of records that may have changed the image */
     int64_t timestamp_ms;  /* of the last record */
-    int16_t kraft_version; /* how controllers elect a leader; no image has it */
+    int16_t kraft_version; /* selects the controllers' election protocol; not part of an image */
 
     void *arg;
-    /* A transaction begins: what the change holds must survive its abortion.  Ends with a change that is
-     * based on it. */
+    /* Called when a transaction begins. The changes made so far must survive an abort, so the callback
+     * finishes them and begins a new change on top of the result. */
     enum pst_status (*settle)(struct replay *replay);
-    /* The voters of a quorum, as its KRaftVoters record has them.  NULL: they do not matter. */
+    /* Receives the KRaftVoters record, which lists the quorum's voters. May be NULL. */
     enum pst_status (*read_voters)(void *arg, struct str value, char *reason);
 };
 
-/* Begins a new change on `base`.  The functions and `arg` stay.  PST_NOMEM: image_change_end is due all the
- * same. */
+/* Begins a new change on `base`, and keeps the callbacks and `arg`. After PST_NOMEM the caller must still
+ * call image_change_end. */
 MUST_CHECK enum pst_status replay_from(struct replay *replay, const struct metadata_image *base);
-/* Applies one batch whose CRC was checked.  Any failure leaves the change to be abandoned; `reason` (of
- * MD_REASON_MAX bytes) says why.  PST_UNSUPPORTED: a record, version or feature level we do not know. */
+/* Applies one batch whose CRC was checked. After any failure the caller must abandon the change, and
+ * `reason` (MD_REASON_MAX bytes) says why. PST_UNSUPPORTED means an unknown record type, version or
+ * feature level. */
 MUST_CHECK enum pst_status replay_batch(struct replay *replay, const void *batch,
                                         const struct record_batch_info *info, bool from_snapshot,
                                         char *reason);

@@ -28,7 +28,7 @@ bool snapshot_file_parse(const char *name, struct snapshot_id *ret)
     return ret->offset >= 0;
 }
 
-/* malloc'ed; NULL: out of memory. */
+/* The caller frees the result. Returns NULL if out of memory. */
 static char *snapshot_path(const char *dir, struct snapshot_id id, const char *suffix)
 {
     char *path;

@@ -1,4 +1,5 @@
-/* Snapshots of the metadata log as files, "<end offset>-<epoch>.checkpoint".  README.md has the format.
+/* Snapshot files of the metadata log, named "<end offset>-<epoch>.checkpoint". ../README.md describes the
+ * format.
  *
  * Thread: control. */
 #ifndef PENSTOCK_BROKER_METADATA_IMAGE_SNAPSHOT_FILE_H
@@ -10,27 +11,29 @@
 #include <stdint.h>
 
 struct snapshot_id {
-    int64_t offset; /* of the first record that it does not contain; -1: no snapshot */
-    int32_t epoch;  /* of the last one that it does */
+    int64_t offset; /* of the first record after the snapshot; -1: no snapshot */
+    int32_t epoch;  /* of the last record in the snapshot */
 };
 
-/* False: the name is not that of a snapshot. */
+/* Returns false if `name` is not the name of a snapshot file. */
 bool snapshot_file_parse(const char *name, struct snapshot_id *ret);
 static inline bool snapshot_is_newer(struct snapshot_id a, struct snapshot_id b)
 {
     return a.offset > b.offset || (a.offset == b.offset && a.epoch > b.epoch);
 }
 
-/* Gives all batches of a snapshot in memory to the reader.  PST_CORRUPT: damaged, or without its footer. */
+/* Passes all batches of an in-memory snapshot to the reader. Fails with PST_CORRUPT if the snapshot is
+ * damaged or lacks its footer. */
 MUST_CHECK enum pst_status snapshot_read(const char *bytes, size_t length, md_batch_reader reader, void *arg,
                                          char *reason);
 MUST_CHECK enum pst_status snapshot_file_read(const char *dir, struct snapshot_id id, md_batch_reader reader,
                                               void *arg, char *reason);
-/* Writes name.part and renames it; `durable`: syncs before and after. */
+/* Writes NAME.part and renames it. With `durable`, syncs the file before the rename and the directory
+ * after it. */
 MUST_CHECK enum pst_status snapshot_file_put(const struct file_ops *files, const char *dir,
                                              struct snapshot_id id, struct str content, bool durable);
-/* Drops segments (with their indexes), snapshots and leftovers that the snapshot at `offset` replaces.  Best
- * effort: what remains is skipped by readers and tried again next time. */
+/* Deletes the segments (with their indexes), snapshots and leftover files that the snapshot at `offset`
+ * replaces. Errors are ignored: readers skip any file that remains, and the next call tries again. */
 void snapshot_file_drop_older(const struct file_ops *files, const char *dir, int64_t offset);
 
 #endif

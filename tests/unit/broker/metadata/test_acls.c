@@ -1,4 +1,4 @@
-/* Access control entries in the metadata: made once, found by filters, there after a restart. */
+/* ACLs in the metadata: they are created once, matched by filters, and survive a restart. */
 #include "broker/metadata/acls.h"
 
 #include "protocol/error_codes.h"
@@ -62,7 +62,7 @@ static int tear_down(void **state)
 {
     struct fixture *f = *state;
 
-    arena_free(f->arena); /* lets go of images */
+    arena_free(f->arena); /* releases images */
     metadata_close(f->md);
     temp_dir_remove(f->root);
     free(f);
@@ -93,7 +93,7 @@ static void create(struct fixture *f, struct metadata_new_acl *acls, unsigned co
     assert_int_equal(intent_error(), KAFKA_NONE);
 }
 
-/* Deletes by one filter; returns how many it found. */
+/* Deletes by one filter and returns the number of matches. */
 static unsigned delete_by(struct fixture *f, struct acl filter)
 {
     struct metadata_acl_deletion deletion = {.filter = filter};
@@ -117,10 +117,10 @@ static void entries_are_made_once(void **state)
     assert_int_equal(count_acls(f), 2);
     end = log_end(f);
     create(f, acls, 3);
-    assert_int_equal(log_end(f), end); /* nothing to write */
+    assert_int_equal(log_end(f), end); /* nothing was written */
 }
 
-/* The texts are those of Kafka's controller. */
+/* The messages are those of Kafka's controller. */
 static void impossible_entries_are_refused_one_by_one(void **state)
 {
     static const struct {
@@ -172,7 +172,7 @@ static void filters_delete_what_they_find(void **state)
     create(f, acls, 4);
     metadata_delete_acls(f->md, deletions, 4, f->arena, intent_new());
     assert_int_equal(deletions[0].deleted_count, 3);
-    assert_int_equal(deletions[1].deleted_count, 1); /* again */
+    assert_int_equal(deletions[1].deleted_count, 1); /* also matched by the first filter */
     assert_true(str_equal_text(deletions[1].deleted[0].principal, "User:a"));
     assert_int_equal(deletions[2].error, KAFKA_INVALID_REQUEST);
     assert_string_equal(deletions[2].error_text, "Unknown entryFilter.");
@@ -191,7 +191,7 @@ static void make_many(struct fixture *f, struct metadata_new_acl *acls, unsigned
     }
 }
 
-/* One request changes 10,000 entries at most, and does nothing when it is too large. */
+/* One request changes at most 10,000 ACLs. A larger request changes nothing. */
 static void requests_have_a_limit(void **state)
 {
     struct fixture *f = *state;
@@ -244,7 +244,7 @@ static void entries_survive_a_restart(void **state)
         assert_true(metadata_acl_each(image, is_of_b, &of_b));
         assert_int_equal(of_b, 1);
         metadata_release(image);
-        create(f, acls + 1, 1); /* known */
+        create(f, acls + 1, 1); /* already exists */
         assert_int_equal(count_acls(f), 1);
     }
 }

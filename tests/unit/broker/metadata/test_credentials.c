@@ -1,4 +1,4 @@
-/* Passwords of users: what is refused, what is kept, and how a directory gets them without a daemon. */
+/* SCRAM credentials: validation, storage, and changes to a directory without a daemon. */
 #include "broker/log/files/log_dir.h"
 #include "broker/offline_credentials.h"
 #include "common/auth/scram.h"
@@ -16,7 +16,7 @@
 
 #define NODE_ID 5
 #define SALT    STR_LITERAL("salt")
-#define SECRET  STR_LITERAL("01234567890123456789012345678901") /* as long as SHA-256's keys */
+#define SECRET  STR_LITERAL("01234567890123456789012345678901") /* the length of a SHA-256 key */
 #define KEYS    STR_LITERAL("0123456789012345678901234567890101234567890123456789012345678901")
 
 static struct metadata *open_metadata(const char *dir)
@@ -36,7 +36,7 @@ static struct metadata *open_metadata(const char *dir)
     return md;
 }
 
-/* How often the user's password is hashed; 0: he has none. */
+/* Returns the iteration count of the user's credential, or 0 if there is none. */
 static int32_t iterations_of(struct metadata *md, const char *user, int8_t mechanism)
 {
     const struct metadata_image *image = metadata_acquire(md);
@@ -173,7 +173,7 @@ static void a_directory_gets_users_before_its_first_start(void **state)
     temp_dir_remove(root);
 }
 
-/* Else a daemon with several directories would find two, and might take the empty one. */
+/* Otherwise a daemon with several directories would find two metadata logs and might use the empty one. */
 static void no_second_metadata_begins_in_a_directory_in_use(void **state)
 {
     char *root = temp_dir_make();

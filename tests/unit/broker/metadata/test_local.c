@@ -1,4 +1,4 @@
-/* The local provider: what intents answer, what a restart finds, what a torn or damaged log leaves. */
+/* The local provider: the results of operations, restarts, and torn or damaged logs. */
 #include "broker/metadata/metadata.h"
 
 #include "protocol/error_codes.h"
@@ -25,7 +25,7 @@ struct fixture {
     struct file_ops files;
 };
 
-/* Only retention.ms and cleanup.policy exist; the first must not be "bad", the second is a list. */
+/* Only retention.ms and cleanup.policy exist. The first must not be "bad", and the second is a list. */
 static int16_t check(void *arg, enum metadata_resource type, struct str name,
                      const struct metadata_config *configs, unsigned count, struct arena *arena,
                      const char **ret_text)
@@ -87,7 +87,7 @@ static int set_up(void **state)
 {
     struct fixture *f = calloc(1, sizeof *f);
 
-    f->files = posix_files; /* that syncs are in the right places is for the crash simulation to show */
+    f->files = posix_files; /* the crash simulation checks that the syncs are in the right places */
     f->files.fdatasync = sync_nothing;
     f->files.fsync = sync_nothing;
     f->root = temp_dir_make();
@@ -144,7 +144,7 @@ static int32_t partitions_of(struct fixture *f, const char *name)
     return count;
 }
 
-/* ---- refusals ---- */
+/* ---- rejected operations ---- */
 
 static void create_topics_refuses_what_kafka_refuses(void **state)
 {
@@ -346,7 +346,7 @@ static void alter_configs_keeps_to_the_operation(void **state)
         const char *value;
         int8_t op;
         int16_t error;
-        const char *after; /* of the config; NULL: not set */
+        const char *after; /* the config's value; NULL: not set */
     } rows[] = {
         {"retention.ms", "5", METADATA_CONFIG_SET, KAFKA_NONE, "5"},
         {"retention.ms", "bad", METADATA_CONFIG_SET, KAFKA_INVALID_CONFIG, "5"},
@@ -620,11 +620,11 @@ static void snapshots_come_by_themselves_when_the_log_grows(void **state)
     assert_int_equal(partitions_of(f, "topic-39"), 1);
 }
 
-/* ---- answers ---- */
+/* ---- completions ---- */
 
 #define CHAIN_LENGTH 3u
 
-/* Each intent is sent by the answer to the one before. */
+/* Each operation is submitted by the completion of the previous one. */
 struct chain {
     struct metadata_intent intent;
     struct metadata *md;

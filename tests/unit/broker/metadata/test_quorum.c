@@ -1,4 +1,4 @@
-/* A broker's metadata beside a model of Kafka's controllers, over real connections. */
+/* The quorum provider against a model of Kafka's controllers, over real connections. */
 #include "broker/metadata/metadata.h"
 #include "broker/options/options.h"
 #include "broker/peers/peers.h"
@@ -38,12 +38,12 @@ struct fixture {
     struct workers *control;
     struct metadata *md;
     char *dir;
-    _Atomic unsigned created, deleted, changed; /* topics, as subscribers have heard */
-    _Atomic unsigned deleted_late;              /* after others of the same change */
-    char text[1000];                            /* of the last intent */
+    _Atomic unsigned created, deleted, changed; /* topic changes that the subscriber has seen */
+    _Atomic unsigned deleted_late;              /* deletions listed after other changes of the same delta */
+    char text[1000];                            /* the error message of the last operation */
 };
 
-/* ---- intents, waited for ---- */
+/* ---- submitting an operation and waiting for it ---- */
 
 struct step {
     struct worker_job job;
@@ -126,7 +126,7 @@ static int16_t join(struct fixture *f)
     return take_step(f, &step, send_register);
 }
 
-/* ---- life ---- */
+/* ---- fixture ---- */
 
 static void hear(void *arg, const struct metadata_image *image, const struct metadata_delta *delta)
 {
@@ -207,7 +207,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* ---- looking ---- */
+/* ---- inspecting the image ---- */
 
 static bool has_topic(struct fixture *f, const char *name)
 {
@@ -261,7 +261,7 @@ static void every_start_is_a_new_incarnation(void **state)
     wait_for_topic(f, "t");
     close_quorum(f);
     open_quorum(f);
-    assert_true(has_topic(f, "t")); /* before any controller can have answered: the image on disk */
+    assert_true(has_topic(f, "t")); /* from the local copy, before any controller can have responded */
     assert_int_equal(join(f), KAFKA_NONE);
     assert_true(metadata_broker_epoch(f->md) > epoch);
 }
@@ -280,7 +280,7 @@ static void a_fenced_broker_can_register_again(void **state)
     assert_int_equal(take_step(f, &step, send_unfence), KAFKA_NONE);
 }
 
-/* More Fetch requests than it takes to end a start. */
+/* Waits for more Fetch requests than it takes to fail a start. */
 static void await_many_fetches(struct fixture *f)
 {
     unsigned enough = controller_fetch_count(&f->controller) + 6;
@@ -387,7 +387,7 @@ static void metadata_transactions_are_seen_whole_or_not_at_all(void **state)
     assert_true(has_topic(f, "second"));
 }
 
-/* Partitions are found by the name of their topic, too: the old ones have to go first. */
+/* Partitions are also looked up by topic name, so the old ones must be deleted first. */
 static void a_topic_that_is_made_again_is_deleted_before(void **state)
 {
     static const char *const names[] = {"a", "b", "c", "d", "e", "f", "g", "h"};
@@ -411,7 +411,7 @@ static void a_topic_that_is_made_again_is_deleted_before(void **state)
     controller_add_topic(&f->controller, "end", 50);
     controller_add(&f->controller, RECORD_END_TRANSACTION, 0, &end_transaction_record_schema, &end);
     wait_for_topic(f, "end");
-    close_quorum(f); /* everybody has heard */
+    close_quorum(f); /* the subscriber has seen everything */
     open_quorum(f);
     assert_int_equal(f->deleted, 8);
     assert_int_equal(f->deleted_late, 0);
@@ -448,7 +448,7 @@ static void only_committed_records_count(void **state)
     wait_for_topic(f, "late");
 }
 
-/* The image on disk, as a snapshot to give away. */
+/* Returns the local copy of the image, for the controller to serve as a snapshot. */
 static struct str take_copy(struct fixture *f, int64_t end_offset)
 {
     char path[512];
@@ -472,7 +472,7 @@ static void a_snapshot_replaces_what_is_there(void **state)
     close_quorum(f);
     snapshot = take_copy(f, 5);
 
-    /* a broker that has known other things, and has been away for long */
+    /* a broker that has different metadata and was down for a long time */
     temp_dir_remove(f->dir);
     f->dir = temp_dir_make();
     controller_stop(&f->controller);
@@ -491,12 +491,12 @@ static void a_snapshot_replaces_what_is_there(void **state)
     wait_for_topic(f, "comes");
     assert_false(has_topic(f, "goes"));
     for (int i = 0; i < PATIENCE_MS * 1000 / LOOK_EACH_US && f->deleted == 0;
-         i++) /* told after the image is there */
+         i++) /* subscribers are notified after the image is published */
         usleep(LOOK_EACH_US);
     assert_int_equal(f->created, 1);
     assert_int_equal(f->deleted, 1);
     assert_int_equal(f->changed, 0);
-    controller_add_topic(&f->controller, "later", 4); /* and the log goes on behind it */
+    controller_add_topic(&f->controller, "later", 4); /* the log continues after the snapshot */
     wait_for_topic(f, "later");
     free((char *)(uintptr_t)snapshot.at);
 }
@@ -542,13 +542,13 @@ static void what_is_unknown_ends_it(void **state)
     assert_int_equal(join(f), KAFKA_NONE);
     assert_int_equal(take_step(f, &step, send_unfence), KAFKA_NONE);
     controller_add_feature(&f->controller, "new.feature", 3);
-    assert_true(comes_to_fenced(f, true)); /* others take over */
+    assert_true(comes_to_fenced(f, true)); /* so other brokers take over */
     assert_true(metadata_is_offline(f->md));
     assert_int_equal(take_step(f, &step, send_unfence), KAFKA_UNKNOWN_SERVER_ERROR);
     assert_non_null(strstr(f->text, "new.feature"));
 }
 
-/* A heartbeat in this broker's name, but not by it. */
+/* A heartbeat that another sender issues with this broker's id. */
 struct foreign_beat {
     struct peer_request request;
     struct broker_heartbeat_request body;
@@ -615,7 +615,7 @@ static void a_killed_broker_reads_of_its_former_life(void **state)
     end = f->controller.log[f->controller.count - 1].end_offset;
     controller_commit(&f->controller, end);
     open_quorum(f);
-    beat_in_its_name(f, false); /* as if it had served until it was killed */
+    beat_in_its_name(f, false); /* as if the broker had served until it was killed */
     begin_step(f, &step, send_register);
     while (metadata_broker_epoch(f->md) < 0 || !controller_has_fenced(&f->controller))
         usleep(LOOK_EACH_US);
@@ -624,7 +624,7 @@ static void a_killed_broker_reads_of_its_former_life(void **state)
         usleep(LOOK_EACH_US);
     controller_commit(&f->controller, INT64_MAX);
     assert_int_equal(end_step(f, &step), KAFKA_NONE);
-    assert_true(controller_has_fenced(&f->controller)); /* it is not ready for clients yet */
+    assert_true(controller_has_fenced(&f->controller)); /* the broker is not ready for clients yet */
 }
 
 static void controllers_learn_of_a_failed_directory(void **state)

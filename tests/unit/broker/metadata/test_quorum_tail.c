@@ -15,7 +15,7 @@
 #define FETCH_VERSION         18
 #define RESPONSE_HEADER_BYTES 5 /* correlation id, no tags */
 
-/* ---- answers of Apache Kafka's controllers ---- */
+/* ---- recorded responses of Apache Kafka's controllers ---- */
 
 static int64_t number(const json_t *json, const char *key)
 {
@@ -78,7 +78,7 @@ static void answers_of_real_controllers_are_understood(void **state)
     assert_int_equal(lines_each("tests/vectors/controllers.jsonl.gz", take_recorded, NULL), 88);
 }
 
-/* ---- answers made here ---- */
+/* ---- constructed responses ---- */
 
 struct fixture {
     struct quorum_tail tail;
@@ -197,7 +197,8 @@ static void the_next_leader_cuts_what_it_does_not_have(void **state)
     assert_int_equal(take(f), TAIL_GO_ON);
     assert_int_equal(count_committed(f), 1);
     begin_answer(f, 11);
-    f->part.diverging_epoch.epoch = 3; /* its log of epoch 3 is longer than ours, but has nothing of 4 */
+    /* the leader has more of epoch 3 than the tail, and nothing of epoch 4 */
+    f->part.diverging_epoch.epoch = 3;
     f->part.diverging_epoch.end_offset = 20;
     assert_int_equal(take(f), TAIL_GO_ON);
     assert_int_equal(f->tail.end_offset, 13);
@@ -207,7 +208,8 @@ static void the_next_leader_cuts_what_it_does_not_have(void **state)
     assert_int_equal(take(f), TAIL_GO_ON);
     assert_int_equal(f->tail.end_offset, 11);
     assert_int_equal(f->tail.last_epoch, 3);
-    assert_int_equal(take(f), TAIL_DIVERGED); /* nothing is left to cut: asking again would never end */
+    /* nothing is left to truncate, so fetching again would loop forever */
+    assert_int_equal(take(f), TAIL_DIVERGED);
 }
 
 static void committed_records_are_never_cut(void **state)
@@ -248,7 +250,7 @@ static void damage_and_gaps_are_not_taken(void **state)
     begin_answer(f, 20);
     add_batch(f, 10, 3, 1);
     add_batch(f, 11, 3, 1);
-    f->part.records.length -= 3; /* the answer was full */
+    f->part.records.length -= 3; /* the response was full */
     assert_int_equal(take(f), TAIL_GO_ON);
     assert_int_equal(f->tail.end_offset, 11);
 }
@@ -268,11 +270,11 @@ static void the_leader_is_found_by_what_others_say(void **state)
     assert_int_equal(take(f), TAIL_MOVE);
     assert_string_equal(f->tail.leader_host, "ctl");
     assert_int_equal(f->tail.leader_epoch, 5);
-    f->part.current_leader.leader_id = 8; /* said by somebody who lives in the past */
+    f->part.current_leader.leader_id = 8; /* from a controller with a stale epoch */
     f->part.current_leader.leader_epoch = 4;
     assert_int_equal(take(f), TAIL_MOVE);
     assert_int_equal(f->tail.leader_id, 7);
-    f->part.error_code = KAFKA_UNKNOWN_LEADER_EPOCH; /* it may be the former leader, with an empty log */
+    f->part.error_code = KAFKA_UNKNOWN_LEADER_EPOCH; /* possibly from the former leader, with an empty log */
     assert_int_equal(take(f), TAIL_TRY_NEXT);
     assert_non_null(strstr(f->tail.text, "lost metadata"));
 }

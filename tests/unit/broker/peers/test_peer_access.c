@@ -1,4 +1,4 @@
-/* How this broker gets into listeners that want TLS and a login. */
+/* Connections to listeners that require TLS and SASL. */
 #include "broker/peers/peers_internal.h"
 #include "broker/security/certificates.h"
 #include "protocol/api.h"
@@ -23,7 +23,7 @@
 
 static struct made_certificate authority;
 static struct guarded_broker guarded;  /* its certificate is for 127.0.0.1 */
-static struct guarded_broker stranger; /* and its one for another host */
+static struct guarded_broker stranger; /* its certificate is for another host */
 
 static void start_guarded(struct guarded_broker *broker, const char *hosts)
 {
@@ -56,7 +56,7 @@ static int start_brokers(void **state)
     return 0;
 }
 
-/* ---- */
+/* ---- the connecting broker ---- */
 
 struct visitor {
     struct broker_options options;
@@ -195,7 +195,7 @@ static void write_trusted(const char *path, const struct made_certificate *trust
     free(text);
 }
 
-/* Somebody else's authority is trusted first. */
+/* At first the trust store has the wrong CA. */
 static void renewed_certificates_count_for_the_next_connection(void **state)
 {
     struct visitor *visitor = *state;
@@ -216,7 +216,7 @@ static void renewed_certificates_count_for_the_next_connection(void **state)
     set(visitor, "listener.name.nodes.ssl.truststore.location", path);
     certificates_renew(visitor->certificates, &visitor->options);
     while (ask_node(peers, guarded.port) !=
-           LINK_ERR_NONE) /* the last failure counts until the backoff ends */
+           LINK_ERR_NONE) /* requests fail with the last error until the backoff ends */
         usleep(1000);
     peers_stop(peers);
     peers_free(peers);

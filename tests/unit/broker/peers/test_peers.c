@@ -1,4 +1,4 @@
-/* What this broker asks other nodes, against nodes on 127.0.0.1 that are told how to behave. */
+/* Requests to other nodes, tested against scripted nodes on 127.0.0.1. */
 #include "broker/peers/peers.h"
 #include "common/bug.h"
 #include "msg/allocate_producer_ids.h"
@@ -25,7 +25,7 @@
 struct node {
     struct fake_node fake;
     int number;
-    _Atomic int16_t error; /* of its answers */
+    _Atomic int16_t error; /* the error code of its responses */
     _Atomic bool silent;
 };
 
@@ -61,7 +61,7 @@ static void node_start(struct node *node, int number)
     fake_node_start(&node->fake);
 }
 
-/* ---- whoever asks ---- */
+/* ---- the sender ---- */
 
 struct stage {
     struct broker_options options;
@@ -103,7 +103,7 @@ struct inquiry {
     struct allocate_producer_ids_request ids;
     sem_t ended;
     link_err_t error;
-    int64_t by; /* the number of the node that has answered */
+    int64_t by; /* the number of the node that responded */
 };
 
 static void note_inquiry(struct peer_request *request, link_err_t error, const char *text,
@@ -253,7 +253,7 @@ static void a_controller_that_breaks_off_is_asked_again(void **state)
     assert_int_equal(inquiry.by, 1);
 }
 
-/* ---- a line of one's own ---- */
+/* ---- a dedicated connection ---- */
 
 struct private_line {
     struct stage *stage;
@@ -280,7 +280,7 @@ static void end_private_line(struct peer_request *request, link_err_t error, con
     }
     mine->version = request->version;
     mine->frame = frame_ref_share(request->frame);
-    peer_line_free(mine->line); /* while its channel is busy with this answer */
+    peer_line_free(mine->line); /* while its channel is handling this response */
     sem_post(&mine->ended);
 }
 
@@ -297,7 +297,7 @@ static void the_highest_common_version_is_sent(void **state)
 {
     struct private_line mine = {.stage = *state,
                                 .request = {.api_key = API_DESCRIBE_CLUSTER,
-                                            .version_min = 1, /* the node knows no later one */
+                                            .version_min = 1, /* the node supports no later version */
                                             .version_max = 2,
                                             .body = &mine.body,
                                             .timeout_ms = PATIENCE_MS,

@@ -1,4 +1,4 @@
-/* The options in force, from a file and what was altered at run time. */
+/* The effective options, computed from a file and dynamic configs. */
 #include "broker/metadata/image/record.h"
 #include "broker/options/listener_options.h"
 #include "broker/reconfig/dynamic_options.h"
@@ -94,7 +94,7 @@ static void an_altered_value_that_cannot_be_taken_is_passed_over(void **state)
     struct fixture *fixture = *state;
 
     fixture->file.log_retention_ms = 5000;
-    alter(fixture, "", "log.retention.ms", "0"); /* as earlier versions took it */
+    alter(fixture, "", "log.retention.ms", "0"); /* earlier versions accepted this */
     apply(fixture);
     assert_int_equal(fixture->live.log_retention_ms, 5000);
     assert_logged(fixture, "log.retention.ms=0: expected");
@@ -104,7 +104,7 @@ static void altered_values_that_contradict_the_file_leave_both_as_they_are_there
 {
     struct fixture *fixture = *state;
 
-    fixture->file.log_cleaner_max_compaction_lag_ms = 50; /* lowered after the other was altered */
+    fixture->file.log_cleaner_max_compaction_lag_ms = 50; /* lowered after the minimum was altered */
     alter(fixture, "", "log.cleaner.min.compaction.lag.ms", "100");
     alter(fixture, "", "message.max.bytes", "2000");
     apply(fixture);
@@ -145,14 +145,15 @@ static void a_listener_has_what_was_altered_for_it(void **state)
     assert_int_equal(options_copy(&fixture->live, &fixture->file), PST_OK);
     alter(fixture, "1", "listener.name.a.ssl.keystore.location", "/new");
     alter(fixture, "", "listener.name.a.max.connections", "5");
-    alter(fixture, "1", "listener.name.a.ssl.client.auth", "requested"); /* not while it runs */
-    alter(fixture, "1", "ssl.keystore.location", "/for/all");            /* nor for all listeners */
+    alter(fixture, "1", "listener.name.a.ssl.client.auth", "requested"); /* not dynamic */
+    alter(fixture, "1", "ssl.keystore.location", "/for/all");            /* dynamic only per listener */
     apply(fixture);
     assert_string_equal(listener_option(&fixture->live, "A", NULL, "ssl.keystore.location"), "/new");
     assert_string_equal(listener_option(&fixture->live, "A", NULL, "ssl.client.auth"), "none");
     assert_string_equal(listener_option(&fixture->live, "B", NULL, "ssl.keystore.location"), "");
     assert_int_equal(listener_number(&fixture->live, "A", NULL, "max.connections"), 5);
-    dynamic_options_apply(&fixture->live, &fixture->file, fixture->empty, 1); /* it was taken back */
+    /* the dynamic configs were deleted */
+    dynamic_options_apply(&fixture->live, &fixture->file, fixture->empty, 1);
     assert_string_equal(listener_option(&fixture->live, "A", NULL, "ssl.keystore.location"), "/old");
     assert_int_equal(listener_number(&fixture->live, "A", NULL, "max.connections"), 2147483647);
     buf_free(&messages);

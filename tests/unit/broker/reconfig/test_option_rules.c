@@ -1,4 +1,4 @@
-/* Settings together: what contradicts, what listeners speak, and what of Kafka's may not be passed over. */
+/* Rules across options: contradictions, listener protocols, and Kafka settings that must not be ignored. */
 #include "broker/options/listeners.h"
 #include "broker/reconfig/option_rules.h"
 
@@ -12,7 +12,8 @@
 
 #define MESSAGES_BYTES_MAX 65536
 
-/* What a daemon with these lines in its file says before it opens anything; "" when it would start. */
+/* Returns what a daemon with these lines in its file prints before it opens anything; "" if it would start
+ * silently. */
 static enum pst_status check(const char *lines, char *ret_said, size_t room)
 {
     char path[] = "/tmp/penstock-options-XXXXXX";
@@ -38,7 +39,7 @@ static enum pst_status check(const char *lines, char *ret_said, size_t room)
 
 struct row {
     const char *lines;
-    const char *said; /* part of it */
+    const char *said; /* a substring of the output */
 };
 
 static void assert_all(const struct row *rows, size_t count, enum pst_status expected)
@@ -143,7 +144,7 @@ static void addresses_that_nobody_can_use_are_refused(void **state)
         {"listeners=A://[::1]:1,B://[::1]:2\nadvertised.listeners=B://host:1\ninter.broker.listener.name=B",
          ""},
         {"listeners=A://[::1]:1,B://[::1]:2\nadvertised.listeners=A://host:1,B://host:1", ""},
-        {"connections.max.idle.ms=50", ""}, /* nobody logs in */
+        {"connections.max.idle.ms=50", ""}, /* no listener uses SASL */
         /* as Kafka ships it */
         {"process.roles=broker,controller\nnode.id=1\ncontroller.quorum.bootstrap.servers=localhost:9093\n"
          "listeners=PLAINTEXT://:9092,CONTROLLER://:9093\ninter.broker.listener.name=PLAINTEXT\n"

@@ -1,4 +1,5 @@
-/* Replay of logs from elsewhere: Apache Kafka's, and damaged or unknown ones that must be refused. */
+/* Replays logs that Penstock did not write: Apache Kafka's, and damaged or unknown ones that must be
+ * rejected. */
 #include "broker/metadata/image/record.h"
 #include "broker/metadata/metadata.h"
 #include "protocol/record_batch_builder.h"
@@ -77,7 +78,7 @@ static enum pst_status open_log(struct fixture *f, const void *bytes, size_t len
     return open_as_it_is(f, ret, text);
 }
 
-/* ---- logs of our own making ---- */
+/* ---- building logs ---- */
 
 static void begin_batch(struct fixture *f, uint16_t attributes)
 {
@@ -126,7 +127,7 @@ static void add_feature(struct fixture *f, const char *name, int16_t level)
     add(f, RECORD_FEATURE_LEVEL, 0, &feature_level_record_schema, &record);
 }
 
-/* A topic with one partition led by node 1, with or without eligible leaders. */
+/* Adds a topic with one partition whose leader is node 1, with or without eligible leader replicas. */
 static void add_topic(struct fixture *f, const char *name, uint8_t id, bool eligible)
 {
     struct topic_record topic;
@@ -259,7 +260,7 @@ static void kafkas_log_cut_anywhere_opens_with_a_prefix(void **state)
     free(bytes);
 }
 
-/* ---- what is refused ---- */
+/* ---- rejected logs ---- */
 
 static void unknown_things_stop_the_start_and_say_so(void **state)
 {
@@ -374,12 +375,12 @@ static void a_gap_in_the_offsets_stops_the_start(void **state)
     free(text);
 }
 
-/* ---- transactions of the metadata log ---- */
+/* ---- metadata transactions ---- */
 
 static void transactions_count_from_their_end_record_on(void **state)
 {
     static const struct {
-        int end; /* a record type; -1: the log ends inside */
+        int end; /* a record type; -1: the log ends inside the transaction */
         size_t topics;
     } rows[] = {{RECORD_END_TRANSACTION, 3}, {RECORD_ABORT_TRANSACTION, 2}, {-1, 1}};
     struct fixture *f = *state;
@@ -444,7 +445,7 @@ static void a_partition_change_moves_epochs_as_kafka_does(void **state)
     change.topic_id.bytes[0] = 1;
     change.partition_id = 0;
     add(f, RECORD_PARTITION_CHANGE, 0, &partition_change_record_schema,
-        &change); /* no leader: its epoch stays */
+        &change); /* no leader in the record: the epoch stays */
     change.leader = 1;
     add(f, RECORD_PARTITION_CHANGE, 0, &partition_change_record_schema,
         &change); /* the same leader: a new epoch */
