@@ -52,7 +52,8 @@ static void *end_while_starting(void *arg)
     while (poll(ends, 1, -1) <= 0)
         continue;
     pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, NULL);
-    LOG_INFO("daemon.stopping", "reason=\"a signal while still starting; the next start recovers\"");
+    LOG_INFO("daemon.stopping",
+             "reason=\"a signal arrived while still starting; the next start recovers the logs\"");
     set_of_ends(&set);
     pthread_sigmask(SIG_UNBLOCK, &set, NULL);
     _exit(128 + SIGTERM); /* PID 1 of a container survives the signal */

@@ -35,10 +35,9 @@ static bool logs_have_room(void *arg, unsigned partition_count)
 static void stay_alone(struct broker *broker, const char *dir)
 {
     LOG_WARN("cluster.alone",
-             "reason=\"%s has the metadata of a broker that is a cluster of its own, and goes on as that\" "
-             "help=\"penstock cluster promote --help says how it joins the controllers; without "
-             "process.roles this "
-             "line goes away\"",
+             "reason=\"%s has the metadata of a standalone broker, so this broker stays standalone\" "
+             "help=\"to join the controllers, see penstock cluster promote --help; to silence this warning, "
+             "remove process.roles\"",
              dir);
     cluster_stop(&broker->cluster);
     cluster_close(&broker->cluster);
@@ -282,7 +281,7 @@ static void registered_as_unclean(struct metadata_intent *intent)
     struct metadata_start *start = CONTAINER_OF(intent, struct metadata_start, intent);
 
     if (intent->error != KAFKA_NONE) {
-        buf_printf(start->messages, "error: registering with the metadata: %s\n", intent->error_text);
+        buf_printf(start->messages, "error: registering the broker: %s\n", intent->error_text);
         end_metadata_start(start, status_of_intent(start->broker, intent));
         return;
     }
@@ -296,8 +295,8 @@ static void registered_as_unclean(struct metadata_intent *intent)
 static void register_as_unclean(struct metadata_start *start)
 {
     LOG_WARN("cluster.unclean",
-             "reason=\"the last stop was clean, but records may be missing from the logs\" "
-             "effect=\"the broker registers again as after a crash, which takes one session timeout\"");
+             "reason=\"the last shutdown was clean, but records may be missing from the logs\" effect=\"the "
+             "broker registers again as after a crash, which takes one session timeout\"");
     start->registration.previous_broker_epoch = -1;
     start->intent.done = registered_as_unclean;
     metadata_register(start->broker->api.metadata, &start->registration, &start->intent);
@@ -339,7 +338,7 @@ static void broker_registered(struct metadata_intent *intent)
     enum pst_status status;
 
     if (intent->error != KAFKA_NONE) {
-        buf_printf(start->messages, "error: registering with the metadata: %s\n", intent->error_text);
+        buf_printf(start->messages, "error: registering the broker: %s\n", intent->error_text);
         end_metadata_start(start, status_of_intent(broker, intent));
         return;
     }

@@ -87,7 +87,8 @@ void incarnation_forget(const struct file_ops *files, const char *dir)
     if (fd >= 0)
         files->close(fd);
     else
-        LOG_ERROR("cluster.incarnation", "dir=%s reason=\"it cannot be emptied\"", dir);
+        LOG_ERROR("cluster.incarnation",
+                  "dir=%s reason=\"the incarnation file cannot be created or emptied\"", dir);
     free(path);
 }
 

@@ -188,17 +188,17 @@ static int16_t write_error(enum pst_status status, const char **ret_text)
     case PST_OK:
         return KAFKA_NONE;
     case PST_FULL:
-        *ret_text = "The request makes a larger metadata batch than the log takes.";
+        *ret_text = "The request needs a metadata batch that is too large. Split it into smaller requests.";
         return KAFKA_POLICY_VIOLATION;
     case PST_NOSPACE:
         *ret_text = "There is no space left in the log directories.";
         return KAFKA_KAFKA_STORAGE_ERROR;
     case PST_IO:
     case PST_OFFLINE:
-        *ret_text = "The metadata log is offline after an input/output error.";
+        *ret_text = "The metadata log is offline after an I/O error.";
         return KAFKA_KAFKA_STORAGE_ERROR;
     case PST_DENIED:
-        *ret_text = "Only the controllers change this.";
+        *ret_text = "Only the controllers can make this change.";
         return KAFKA_NOT_CONTROLLER;
     default:
         *ret_text = pst_status_text(status);
@@ -597,8 +597,8 @@ static enum pst_status open_local(const struct metadata_settings *settings, bool
         status = PST_NOMEM;
     if (status == PST_OK && incarnation_was_here(path)) {
         snprintf(reason, sizeof reason,
-                 "this broker belongs to the cluster of some controllers: set process.roles=broker and "
-                 "controller.quorum.bootstrap.servers, or give it other log.dirs to be a cluster of its own");
+                 "this directory belongs to a cluster with controllers: set process.roles=broker and "
+                 "controller.quorum.bootstrap.servers, or use other log.dirs to run standalone");
         status = PST_INVALID;
     }
     if (status == PST_OK)

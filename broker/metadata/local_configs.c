@@ -142,7 +142,7 @@ int16_t metadata_changes_fault(const struct metadata_altered_resource *resource,
     const struct repeated *repeated;
 
     if (count > METADATA_CONFIGS_MAX) {
-        *ret_text = "More settings than a resource may have.";
+        *ret_text = "The resource has too many settings.";
         return KAFKA_INVALID_REQUEST;
     }
     for (size_t i = 0; i < count && names != NULL; i++) {
@@ -263,7 +263,7 @@ static void alter_resource(struct metadata *md, struct md_write *write,
     for (int32_t i = 0; i < resource->change_count && resource->error == KAFKA_NONE; i++)
         change_one(md, resource, &resource->changes[i], &draft, arena);
     if (resource->error == KAFKA_NONE && draft.count > METADATA_CONFIGS_MAX)
-        refuse_resource(resource, KAFKA_POLICY_VIOLATION, "More settings than a resource may have.");
+        refuse_resource(resource, KAFKA_POLICY_VIOLATION, "The resource has too many settings.");
     if (resource->error != KAFKA_NONE)
         return;
     qsort(draft.configs, draft.count, sizeof *draft.configs, compare_draft_configs);

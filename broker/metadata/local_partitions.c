@@ -45,9 +45,11 @@ static void reassign(struct md_write *write, const struct metadata_topic *topic,
 
     if (wanted->replica_count != 1 || wanted->replicas[0] != us ||
         !metadata_ids_have(partition->replicas, partition->replica_count, us)) {
-        refuse_reassignment(
-            wanted, KAFKA_INVALID_REPLICA_ASSIGNMENT,
-            arena_printf(arena, "Only broker %d is running: a partition can stay or be left to it.", us));
+        refuse_reassignment(wanted, KAFKA_INVALID_REPLICA_ASSIGNMENT,
+                            arena_printf(arena,
+                                         "Only broker %d is running: a partition can only keep its replicas "
+                                         "or be reduced to this broker.",
+                                         us));
         return;
     }
     for (int32_t i = 0; i < partition->replica_count && partition->directories != NULL; i++) {

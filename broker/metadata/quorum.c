@@ -44,7 +44,7 @@ static bool wait_is_over(struct md_quorum *quorum, struct quorum_wait *wait)
         return true;
     if (quorum->has_ended) {
         wait->error = KAFKA_UNKNOWN_SERVER_ERROR;
-        wait->text = "This broker stops.";
+        wait->text = "This broker is shutting down.";
     }
     return quorum->has_ended;
 }
@@ -134,9 +134,9 @@ static bool has_foreign_features(struct md_quorum *quorum)
     has_some = names.length > 0;
     if (has_some)
         snprintf(quorum->text, sizeof quorum->text,
-                 "the cluster uses %.*s, which this broker does not serve: lower it with \"kafka-features.sh "
-                 "--bootstrap-controller HOST:PORT downgrade%.*s\", or format new controllers with "
-                 "\"kafka-storage.sh format%.*s\"",
+                 "the cluster uses %.*s, which this broker does not support: lower it with "
+                 "\"kafka-features.sh --bootstrap-controller HOST:PORT downgrade%.*s\", or format new "
+                 "controllers with \"kafka-storage.sh format%.*s\"",
                  STR_FORMAT(buf_view(&names)), STR_FORMAT(buf_view(&flags)), STR_FORMAT(buf_view(&flags)));
     buf_free(&names);
     buf_free(&flags);
@@ -250,8 +250,8 @@ void quorum_look_at_fencing(struct md_quorum *quorum)
     if (!had_clients || quorum->has_clients || quorum->leaving != NULL || quorum->has_failed)
         return;
     LOG_WARN("cluster.fenced",
-             "node=%" PRId32
-             " reason=\"the controllers have not heard of it in time\" effect=\"others lead its partitions\"",
+             "node=%" PRId32 " reason=\"the controllers received no heartbeat in time\" effect=\"other "
+             "brokers lead its partitions\"",
              quorum->md.settings.node_id);
     member_unfence(quorum->member);
 }
@@ -441,8 +441,8 @@ enum pst_status md_quorum_open(const struct metadata_settings *settings, struct 
         status = PST_NOMEM;
     if (status == PST_OK && metadata_was_alone(settings->dir, settings->node_id)) {
         snprintf(reason, sizeof reason,
-                 "%s has the topics of a node that was a cluster of its own, and the controllers do not know "
-                 "them: give this broker other log.dirs",
+                 "%s has the metadata of a standalone broker, whose topics the controllers do not know: give "
+                 "this broker other log.dirs",
                  quorum->copy_dir);
         status = PST_INVALID;
     }

@@ -309,7 +309,7 @@ enum pst_status quorum_load_copy(struct md_quorum *quorum, char *reason)
     status = load_copy(quorum, id, reason);
     if (status == PST_OK || status == PST_NOMEM)
         return status;
-    LOG_WARN("metadata.copy", "reason=\"%s\" then=\"the controllers send a snapshot\"", reason);
+    LOG_WARN("metadata.copy", "reason=\"%s\" then=\"the metadata is fetched from the controllers\"", reason);
     reason[0] = '\0';
     return PST_OK;
 }

@@ -122,17 +122,16 @@ static const char *refusal_text(int16_t error)
 {
     switch (error) {
     case KAFKA_DUPLICATE_BROKER_REGISTRATION:
-        return "another broker with this node.id is in the cluster: give each broker a node.id of its own";
+        return "another broker with this node.id is in the cluster: give each broker a unique node.id";
     case KAFKA_INCONSISTENT_CLUSTER_ID:
         return "the controllers belong to another cluster than this broker's directories (cluster.id in "
                "meta.properties): correct controller.quorum.bootstrap.servers, or log.dirs";
     case KAFKA_INVALID_REGISTRATION:
-        return "the controllers refuse the log directories: a directory.id in their meta.properties is that "
-               "of "
-               "another broker, which happens to copied directories";
+        return "the controllers reject the log directories: a directory.id in meta.properties belongs to "
+               "another broker, which happens when a directory is copied";
     case KAFKA_CLUSTER_AUTHORIZATION_FAILED:
-        return "the controllers do not let this broker in: allow its user CLUSTER_ACTION on the cluster, or "
-               "name it in their super.users";
+        return "this broker is not authorized to register: allow its principal CLUSTER_ACTION on the "
+               "cluster, or add it to super.users on the controllers";
     default:
         return kafka_error_text(error);
     }
@@ -179,8 +178,8 @@ static void note_registration(struct peer_request *request, link_err_t error, co
     if (code == KAFKA_DUPLICATE_BROKER_REGISTRATION && !member->told_of_session)
         LOG_INFO("cluster.waits",
                  "node=%" PRId32
-                 " reason=\"the controllers know a broker with this node.id: an earlier one, until its "
-                 "broker.session.timeout.ms has passed, or another that runs\"",
+                 " reason=\"a broker with this node.id is still registered: either the previous process, "
+                 "until broker.session.timeout.ms has passed, or another running broker\"",
                  member->settings.node_id);
     member->told_of_session = code == KAFKA_DUPLICATE_BROKER_REGISTRATION;
     if (code == KAFKA_DUPLICATE_BROKER_REGISTRATION && member->dead_epoch >= 0)
@@ -264,20 +263,20 @@ static void begin_registration(void *arg)
 static void note_refused_heartbeat(struct member *member, int16_t error)
 {
     if (member->refused != error)
-        LOG_ERROR(
-            "cluster.heartbeat", "node=%" PRId32 " epoch=%" PRId64 " reason=\"%s\"", member->settings.node_id,
-            member->epoch,
-            error == KAFKA_STALE_BROKER_EPOCH
-                ? "another broker has registered with this node.id, or somebody has unregistered it: stop "
-                  "one of the two, or start this one again"
-                : kafka_error_text(error));
+        LOG_ERROR("cluster.heartbeat", "node=%" PRId32 " epoch=%" PRId64 " reason=\"%s\"",
+                  member->settings.node_id, member->epoch,
+                  error == KAFKA_STALE_BROKER_EPOCH
+                      ? "another broker has registered with this node.id, or this broker was unregistered: "
+                        "stop one of the two, or restart this broker"
+                      : kafka_error_text(error));
     member->refused = error;
 }
 
 static void note_fencing(struct member *member, bool is_fenced)
 {
     if (member->has_clients && is_fenced && member->wants_clients && !member->is_leaving)
-        LOG_WARN("cluster.fenced", "node=%" PRId32 " reason=\"the controllers have not heard of it in time\"",
+        LOG_WARN("cluster.fenced",
+                 "node=%" PRId32 " reason=\"the controllers received no heartbeat in time\"",
                  member->settings.node_id);
     if (!member->has_clients && !is_fenced)
         LOG_INFO("cluster.serving", "node=%" PRId32 " epoch=%" PRId64, member->settings.node_id,
@@ -336,8 +335,9 @@ static void note_heartbeat(struct peer_request *request, link_err_t error, const
     if (member->offline_told < member->offline_count && !member->is_faulty &&
         reactor_now_us(reactor_of(member)) >= member->offline_tell_by_us) {
         member->is_faulty = true;
-        member->settings.on_fault(member->settings.arg,
-                                  "a log directory has failed, and no controller could be told");
+        member->settings.on_fault(
+            member->settings.arg,
+            "a log directory has failed, and the failure could not be reported to a controller");
     }
     if (member->stage == MEMBER_LINGERING)
         pause_us = LINGER_US;
@@ -487,7 +487,8 @@ void member_note_offline(struct member *member, const struct uuid *directory)
     struct offline_notice *notice = malloc(sizeof *notice);
 
     if (notice == NULL) {
-        LOG_ERROR("cluster.no_memory", "reason=\"the controllers do not learn of a failed directory\"");
+        LOG_ERROR("cluster.no_memory",
+                  "reason=\"a failed log directory cannot be reported to the controllers\"");
         return;
     }
     *notice = (struct offline_notice){{.deliver = deliver_offline}, member, *directory};
@@ -521,7 +522,8 @@ void member_note_cordoned(struct member *member, const struct uuid *directories,
     struct cordon_notice *notice = calloc(1, sizeof *notice);
 
     if (notice == NULL) {
-        LOG_ERROR("cluster.no_memory", "reason=\"the controllers do not learn of cordoned directories\"");
+        LOG_ERROR("cluster.no_memory",
+                  "reason=\"cordoned log directories cannot be reported to the controllers\"");
         return;
     }
     notice->mail.deliver = deliver_cordoned;

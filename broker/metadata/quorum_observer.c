@@ -130,8 +130,7 @@ static void move_to_leader(struct observer *observer)
     const struct quorum_tail *tail = &observer->tail;
 
     if (is_deaf(observer, tail->leader_host, tail->leader_port)) {
-        try_next_controller(observer,
-                            "the other controllers still take one for their leader that does not answer");
+        try_next_controller(observer, "the other controllers still name a leader that does not respond");
         return;
     }
     aim_observer(observer, tail->leader_host, tail->leader_port);
@@ -338,7 +337,8 @@ static void forget_copy(struct observer *observer)
     struct snapshot_id start = {0, 0};
     struct buf nothing = {0};
 
-    LOG_WARN("metadata.copy", "reason=\"%s\" then=\"it is read anew\"", observer->tail.text);
+    LOG_WARN("metadata.copy", "reason=\"%s\" then=\"the metadata is fetched again from the beginning\"",
+             observer->tail.text);
     quorum_tail_restart(&observer->tail, start);
     observer->settings.take_snapshot(observer->settings.arg, start, &nothing);
     ask_for_records(observer);

@@ -14,7 +14,7 @@
 #define CREATE_TOPICS_SENT  7
 #define ASSIGNED_PARTITIONS 2250 /* the most that the controllers accept in one request */
 
-static const char no_answer[] = "No controller has answered.";
+static const char no_answer[] = "No controller has responded.";
 
 /* An operation that first sends a request and then waits for the image. */
 struct quorum_call {
@@ -134,7 +134,7 @@ static void ids_allocated(struct peer_request *request, link_err_t error, const 
     else if (answer->error_code != KAFKA_NONE)
         settle_call(call, answer->error_code, kafka_error_text(answer->error_code));
     else if (answer->producer_id_len < METADATA_PRODUCER_ID_BLOCK || answer->producer_id_start < 0)
-        settle_call(call, KAFKA_UNKNOWN_SERVER_ERROR, "The controller has given too few producer ids.");
+        settle_call(call, KAFKA_UNKNOWN_SERVER_ERROR, "The controller has allocated too few producer ids.");
     else {
         *call->of.ids.ret_first = answer->producer_id_start;
         settle_call(call, KAFKA_NONE, NULL);

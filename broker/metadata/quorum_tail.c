@@ -106,7 +106,7 @@ static void note_leader(struct quorum_tail *tail, const struct fetch_response *a
 
 static enum tail_advice fault(struct quorum_tail *tail, const char *what, int64_t offset)
 {
-    snprintf(tail->text, sizeof tail->text, "a controller's answer %s at offset %" PRId64, what, offset);
+    snprintf(tail->text, sizeof tail->text, "a controller's response %s at offset %" PRId64, what, offset);
     return TAIL_FAULT;
 }
 
@@ -127,7 +127,7 @@ static enum tail_advice keep_batches(struct quorum_tail *tail, const struct wire
             return fault(tail, "is damaged", tail->end_offset);
         if (info.last_offset >= tail->end_offset) {
             if (info.base_offset != tail->end_offset || info.leader_epoch < tail->last_epoch)
-                return fault(tail, "does not fit", tail->end_offset);
+                return fault(tail, "does not continue the log", tail->end_offset);
             batch = malloc(sizeof *batch);
             if (batch == NULL) {
                 snprintf(tail->text, sizeof tail->text, "out of memory");
@@ -182,8 +182,8 @@ static enum tail_advice cut(struct quorum_tail *tail, int32_t epoch, int64_t end
     snprintf(tail->text, sizeof tail->text,
              "the controllers have lost metadata that was committed: their log has epoch %" PRId32
              " up to offset %" PRId64 ", this broker has read up to %" PRId64
-             ". A controller was formatted anew or restored from an old backup. Restore the controllers' "
-             "newest metadata log before you start this broker again",
+             ". A controller was reformatted or restored from an old backup. Restore the controllers' newest "
+             "metadata log before you start this broker again",
              epoch, end_offset, tail->committed.offset);
     return TAIL_DIVERGED;
 }

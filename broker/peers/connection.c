@@ -199,7 +199,7 @@ static void line_call_done(struct exchange *exchange, const struct answer *answe
     if (response == NULL)
         request->ended(request, LINK_ERR_NO_MEMORY, "out of memory", NULL);
     else if (message_decode(schema, answer->version, &reader, arena, response) != PST_OK)
-        request->ended(request, LINK_ERR_BAD_RESPONSE, "the answer cannot be read", NULL);
+        request->ended(request, LINK_ERR_BAD_RESPONSE, "the response cannot be decoded", NULL);
     else
         request->ended(request, LINK_ERR_NONE, "", response);
     arena_clear(arena);

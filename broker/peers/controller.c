@@ -56,7 +56,8 @@ static void on_controller_timer(struct timer *timer)
     while ((request = find_due(peers, now_us)) != NULL) { /* a callback may change the list */
         list_remove(&request->link);
         if (now_us >= request->deadline_us)
-            request->answered(request, LINK_ERR_TIMED_OUT, "no active controller has answered in time", NULL);
+            request->answered(request, LINK_ERR_TIMED_OUT, "no active controller has responded in time",
+                              NULL);
         else
             ask_controller(peers, request);
     }

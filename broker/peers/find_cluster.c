@@ -53,7 +53,7 @@ static void note_cluster(struct peer_request *request, link_err_t error, const c
                    "controller and no other broker has\n",
                    response->controller_id);
     } else if (response->cluster_id.length == 0 || response->cluster_id.length >= question->ret_size) {
-        refuse_controller(question, "it names no cluster");
+        refuse_controller(question, "the response has no valid cluster id");
     } else {
         memcpy(question->ret, response->cluster_id.at, response->cluster_id.length);
         question->ret[response->cluster_id.length] = '\0';
@@ -114,7 +114,8 @@ enum pst_status peers_find_cluster(struct peers *peers, int64_t timeout_ms, char
     if (options_controllers(peers->options, &controllers, messages) != PST_OK)
         return PST_INVALID;
     if (controllers.count == 0) {
-        buf_append_text(messages, "controller.quorum.bootstrap.servers: name the controllers\n");
+        buf_append_text(messages,
+                        "controller.quorum.bootstrap.servers: set it to the addresses of the controllers\n");
         return PST_INVALID;
     }
     message_init(&describe_cluster_request_schema, &question.body);

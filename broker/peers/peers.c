@@ -114,7 +114,8 @@ void peers_note_address(struct peers *peers, int32_t id, const char *host, uint1
     struct peer_notice *notice = malloc(sizeof *notice + length + 1);
 
     if (notice == NULL) {
-        LOG_ERROR("peers.no_memory", "node=%" PRId32 " reason=\"its address could not be noted\"", id);
+        LOG_ERROR("peers.no_memory", "node=%" PRId32 " reason=\"the node's address could not be stored\"",
+                  id);
         return;
     }
     *notice = (struct peer_notice){

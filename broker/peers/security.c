@@ -29,8 +29,8 @@ static enum pst_status refuse_account(const struct listener_address *listener, c
     snprintf(key, sizeof key, LISTENER_PREFIX "%s.%s.sasl.jaas.config", listener->name, mechanism);
     for (char *at = key; *at != '\0'; at++)
         *at |= *at >= 'A' && *at <= 'Z' ? 0x20 : 0;
-    buf_printf(messages, "%s: it needs username=\"...\" and password=\"...\", by which this broker logs in",
-               key);
+    buf_printf(messages,
+               "%s: needs username=\"...\" and password=\"...\", with which this broker authenticates", key);
     return PST_INVALID;
 }
 
@@ -45,8 +45,9 @@ static enum pst_status open_peer_account(const struct broker_options *options,
     enum pst_status status = arena == NULL ? PST_NOMEM : PST_OK;
 
     if (strcmp(mechanism, "PLAIN") != 0 && strncmp(mechanism, "SCRAM-", 6) != 0) {
-        buf_printf(messages, "%s=%s: brokers log in by PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512", mechanism_key,
-                   mechanism);
+        buf_printf(messages,
+                   "%s=%s: brokers can authenticate only with PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512",
+                   mechanism_key, mechanism);
         status = PST_INVALID;
     }
     if (status == PST_OK && text[0] != '\0')

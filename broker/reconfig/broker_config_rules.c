@@ -100,7 +100,8 @@ static int16_t check_altered_value(const struct altered_config *config, const st
     if ((row->flags & PER_LISTENER) == 0 || !str_parse_i64(option_trim(str_of(config->value)), &number) ||
         number != 0)
         return KAFKA_NONE;
-    buf_printf(reason, "Invalid %s 0: whoever can change it back might not get in", config->key);
+    buf_printf(reason, "Invalid %s 0: an administrator might be unable to connect and change it back",
+               config->key);
     return KAFKA_INVALID_REQUEST;
 }
 

@@ -7,9 +7,9 @@
 #define INTERVAL_MS_MAX 3600000
 
 const struct client_metrics_row client_metrics_rows[CLIENT_METRICS_CONFIG_COUNT] = {
-    {"interval.ms", "300000", "Time between two pushes of a client.", false},
-    {"match", "", "Which clients: name=pattern, separated by commas.", true},
-    {"metrics", "", "Beginnings of the metrics' names, separated by commas; * for all.", true},
+    {"interval.ms", "300000", "The interval at which a client pushes its metrics.", false},
+    {"match", "", "The clients to which the subscription applies: name=pattern, separated by commas.", true},
+    {"metrics", "", "Prefixes of metric names, separated by commas; * for all.", true},
 };
 
 static const char *const match_names[] = {"client_id",

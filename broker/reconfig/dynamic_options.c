@@ -71,7 +71,8 @@ static void settle_contradictions(struct broker_options *next, const struct brok
     while (order != NULL && order != settled) {
         buf_init(&text, MESSAGE_BYTES_MAX);
         option_order_explain(order, next, &text);
-        LOG_WARN("options.altered", "text=\"%.*s: both are as in the file\"", STR_FORMAT(buf_view(&text)));
+        LOG_WARN("options.altered", "text=\"%.*s: both keep their values from the file\"",
+                 STR_FORMAT(buf_view(&text)));
         buf_free(&text);
         copy_row(next, file, options_find(order->lesser));
         copy_row(next, file, options_find(order->greater));
@@ -86,8 +87,8 @@ static void warn_of_acls(const struct metadata_image *image)
 
     if (count > 0)
         LOG_WARN("options.acls",
-                 "count=%zu text=\"the access control entries in the data are not applied, whoever reaches a "
-                 "listener may do everything: set authorizer.class.name\"",
+                 "count=%zu text=\"the stored ACLs are not enforced, so any client that reaches a listener "
+                 "may do everything: set authorizer.class.name\"",
                  count);
 }
 

@@ -39,7 +39,7 @@ enum pst_status initial_users_check(const struct broker_options *options, struct
     arena_free(arena);
     return status == PST_OK ? PST_OK
                             : options_refuse(options, KEY, reason,
-                                             "expected NAME=\"PASSWORD\" for each user, separated by blanks");
+                                             "expected NAME=\"PASSWORD\" for each user, separated by spaces");
 }
 
 static bool has_password(const struct metadata_image *image, const struct jaas_option *user,
@@ -113,10 +113,11 @@ static enum pst_status add_or_compare(struct metadata *metadata, const struct ja
 
     for (size_t i = 0; listed && count > 0 && i < users->option_count; i++) {
         if (!has_password(image, &users->options[i], arena))
-            LOG_WARN("users.initial",
-                     "user=\"%.*s\" reason=\"the configured password is not this user's SCRAM password: " KEY
-                     " applies only while the broker has no SCRAM user\" help=\"penstock users changes it\"",
-                     STR_FORMAT(users->options[i].name));
+            LOG_WARN(
+                "users.initial",
+                "user=\"%.*s\" reason=\"the configured password is not this user's SCRAM password: " KEY
+                " applies only while the broker has no SCRAM user\" help=\"change it with penstock users\"",
+                STR_FORMAT(users->options[i].name));
     }
     metadata_release(image);
     if (!listed)
@@ -134,7 +135,7 @@ enum pst_status initial_users_create(const struct broker_options *options, struc
     if (options->scram_initial_users[0] == '\0')
         return PST_OK;
     if (!metadata_is_alone(metadata)) {
-        LOG_WARN("users.initial", "reason=\"" KEY " has no effect: the controllers keep the SCRAM users\"");
+        LOG_WARN("users.initial", "reason=\"" KEY " has no effect: the controllers store the SCRAM users\"");
         return PST_OK;
     }
     arena = arena_new(ARENA_BYTES);

@@ -93,7 +93,8 @@ static enum pst_status check_authorizer(const struct broker_options *options, st
         if (strcmp(options->authorizer_class_name, names[i]) == 0)
             return PST_OK;
     }
-    return options_refuse(options, "authorizer.class.name", reason, "there is only " AUTHORIZER);
+    return options_refuse(options, "authorizer.class.name", reason,
+                          "the only supported authorizer is " AUTHORIZER);
 }
 
 static enum pst_status check_super_users(const struct broker_options *options, struct buf *reason)
@@ -231,9 +232,11 @@ static enum pst_status check_congestion_control(const struct broker_options *opt
 
     if (fd >= 0)
         close(fd);
-    return unknown ? options_refuse(options, "penstock.socket.congestion.control", reason,
-                                    "the kernel has it not; see net.ipv4.tcp_available_congestion_control")
-                   : PST_OK;
+    return unknown
+               ? options_refuse(
+                     options, "penstock.socket.congestion.control", reason,
+                     "the kernel does not have this algorithm; see net.ipv4.tcp_available_congestion_control")
+               : PST_OK;
 }
 
 /* ---- entry points ---- */

@@ -48,11 +48,10 @@ static enum pst_status compare_with_file(const struct broker_options *file, cons
         format_setting(&stored, row, key, &in_metadata);
     }
     if (status == PST_OK && !str_equal(buf_view(&in_file), buf_view(&in_metadata))) {
-        buf_printf(
-            messages,
-            "error: the metadata has %s=%s, which kafka-configs has stored. Penstock takes this setting "
-            "from its own configuration only: set the same value there\n",
-            key, (row->flags & SECRET) != 0 ? "[hidden]" : value);
+        buf_printf(messages,
+                   "error: the metadata has %s=%s, which kafka-configs has stored. Penstock reads this "
+                   "setting only from its own configuration: set the same value there\n",
+                   key, (row->flags & SECRET) != 0 ? "[hidden]" : value);
         status = PST_INVALID;
     }
     buf_free(&in_metadata);

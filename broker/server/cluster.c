@@ -33,8 +33,8 @@ static void set_peer(const struct cluster *cluster, const struct metadata_broker
 
     if (endpoint == NULL && !broker->fenced)
         LOG_WARN("cluster.broker",
-                 "node=%" PRId32
-                 " reason=\"it advertises no listener %s\" effect=\"what it leads is not followed\"",
+                 "node=%" PRId32 " reason=\"that broker advertises no listener %s\" effect=\"the partitions "
+                 "that it leads cannot be replicated here\"",
                  broker->id, listeners_inter_broker_name(cluster->options));
     peers_set_broker(cluster->peers, broker->id, host, endpoint == NULL ? 0 : endpoint->port);
     free(host);
@@ -51,7 +51,8 @@ void cluster_follow(void *arg, const struct metadata_image *image, const struct 
         return;
     brokers = calloc(count + 1, sizeof *brokers);
     if (brokers == NULL) {
-        LOG_ERROR("cluster.brokers", "reason=\"out of memory\" effect=\"replicas may not get in sync\"");
+        LOG_ERROR("cluster.brokers",
+                  "reason=\"out of memory\" effect=\"replicas may be unable to join the ISR\"");
         return;
     }
     for (unsigned i = 0; i < count; i++) {
@@ -91,11 +92,9 @@ enum pst_status cluster_open(struct cluster *cluster, const struct broker_option
     enum pst_status status;
 
     if (options_is_set(options, options_find("penstock.peer.fencing.enable")))
-        LOG_WARN("options.ignored",
-                 "key=penstock.peer.fencing.enable reason=\"the option has no effect: only the "
-                 "controllers fence brokers\" help=\"remove it; broker.session.timeout.ms on the controllers "
-                 "sets the "
-                 "failover time\"");
+        LOG_WARN("options.ignored", "key=penstock.peer.fencing.enable reason=\"the option has no effect: "
+                                    "only the controllers fence brokers\" help=\"remove it; "
+                                    "broker.session.timeout.ms on the controllers sets the failover time\"");
     *cluster = (struct cluster){.options = options, .messages = messages};
     if (!options_join_cluster(options))
         return PST_OK;
@@ -110,7 +109,7 @@ bool cluster_find_id(void *arg, char *ret, size_t size)
     const struct cluster *cluster = arg;
 
     LOG_INFO("cluster.find",
-             "reason=\"the log directories are new: the controllers know which cluster this is\"");
+             "reason=\"the log directories are new, so the cluster id is requested from the controllers\"");
     return peers_find_cluster(cluster->peers, cluster->options->initial_broker_registration_timeout_ms, ret,
                               size, cluster->messages) == PST_OK;
 }

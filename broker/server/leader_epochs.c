@@ -39,7 +39,7 @@ static void find_later(struct partition *partition, void *arg)
 static void report_epoch_failure(const char *reason)
 {
     LOG_ERROR("partition.epoch",
-              "reason=\"%s\" effect=\"the partitions named above refuse writes until a restart can note "
+              "reason=\"%s\" effect=\"the partitions named above reject writes until a restart can record "
               "their leader epochs\"",
               reason);
 }

@@ -55,7 +55,8 @@ enum pst_status network_limits_apply(const struct broker_options *options, struc
         status = admission_set_limits(admission, &limits, &unknown);
     }
     if (status == PST_NOT_FOUND)
-        buf_printf(reason, "max.connections.per.ip.overrides: the host %s is unknown here; give its address",
+        buf_printf(reason,
+                   "max.connections.per.ip.overrides: the host %s cannot be resolved; use its IP address",
                    unknown);
     else if (status != PST_OK)
         buf_append_text(reason, pst_status_text(status));

@@ -77,17 +77,16 @@ static void log_mark(const struct partition *partition, enum replica_mark mark,
         LOG_INFO("partition.electable", "topic=%s partition=%d", partition->topic, partition->index);
     else if (mark == MARK_UNAVAILABLE)
         LOG_WARN("partition.withdrawn",
-                 "topic=%s partition=%d reason=\"%s\" effect=\"another replica leads\"", partition->topic,
-                 partition->index,
+                 "topic=%s partition=%d reason=\"%s\" effect=\"another replica becomes the leader\"",
+                 partition->topic, partition->index,
                  condition->is_unopened ? "its log cannot be opened"
                  : condition->is_full   ? "its log directory is full"
                                         : "its log is damaged");
     else
         LOG_WARN("partition.withdrawn",
-                 "topic=%s partition=%d reason=\"records may be missing from its log\" effect=\"it does not "
-                 "lead until "
-                 "it has caught up with another replica\" help=\"if the partition stays without a leader, "
-                 "see Disk problems in the guide clusters.md\"",
+                 "topic=%s partition=%d reason=\"records may be missing from its log\" effect=\"it cannot "
+                 "become the leader until it has caught up with another replica\" help=\"if the partition "
+                 "stays without a leader, see Disk problems in the guide clusters.md\"",
                  partition->topic, partition->index);
 }
 

@@ -104,8 +104,8 @@ static uint8_t found_faults(struct replicas *replicas, struct str topic,
                             const struct metadata_partition *partition)
 {
     static const char *const reasons[] = {
-        [LOG_LOSS_TAIL] = "its log ends earlier than at the last stop",
-        [LOG_LOSS_GAPS] = "a segment is missing, or shorter than at the last stop",
+        [LOG_LOSS_TAIL] = "its log ends earlier than at the last shutdown",
+        [LOG_LOSS_GAPS] = "a segment is missing, or shorter than at the last shutdown",
         [LOG_LOSS_FOLDER] = "no log directory has its folder",
     };
     enum log_loss loss = log_manager_loss(replicas->env->logs, topic, partition->index);

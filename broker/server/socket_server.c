@@ -55,7 +55,7 @@ static const char *listen_advice(enum pst_status status)
 {
     switch (status) {
     case PST_BUSY:
-        return "the port is in use: is another broker running? Give another with --set "
+        return "the port is in use: is another broker running? Choose another port with --set "
                "listeners=PLAINTEXT://HOST:PORT";
     case PST_DENIED:
         return "not allowed: ports below 1024 need privileges";

@@ -96,9 +96,8 @@ bool tiered_storage_refuses(const struct metadata_image *image, struct str topic
         return false;
     LOG_ERROR("topic.tiered",
               "topic=%.*s reason=\"remote.storage.enable is set, and Penstock has no tiered storage\" "
-              "effect=\"this broker opens no replica of the topic from now on\" help=\"reassign them to "
-              "Apache Kafka "
-              "brokers, or turn tiering off and restart this broker\"",
+              "effect=\"this broker opens no replica of the topic from now on\" help=\"reassign its replicas "
+              "to Apache Kafka brokers, or turn tiering off and restart this broker\"",
               STR_FORMAT(topic));
     return true;
 }

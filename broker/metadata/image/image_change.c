@@ -84,7 +84,7 @@ static enum pst_status topic_is_whole(struct image_change *change, const struct 
 {
     for (int32_t i = 0; i < topic->partition_count; i++) {
         if (topic->partitions[i] == NULL) {
-            snprintf(change->text, sizeof change->text, "topic %s has no record of its partition %d",
+            snprintf(change->text, sizeof change->text, "topic %s has no record for partition %d",
                      topic->name, i);
             return PST_CORRUPT;
         }
@@ -279,7 +279,7 @@ enum pst_status change_add_topic(struct image_change *change, struct str name, c
 
     if (metadata_topic_find(change->next, name) != NULL ||
         metadata_topic_find_by_id(change->next, id) != NULL) {
-        snprintf(change->text, sizeof change->text, "topic %.*s exists already", STR_FORMAT(name));
+        snprintf(change->text, sizeof change->text, "topic %.*s already exists", STR_FORMAT(name));
         return PST_CORRUPT;
     }
     topic = topic_entry_new(name, id, change->number, 0);
@@ -478,7 +478,7 @@ enum pst_status change_set_feature(struct image_change *change, struct str name,
     }
     if (!there) {
         if (next->feature_count == FEATURES_MAX || name.length > FEATURE_NAME_LENGTH_MAX) {
-            snprintf(change->text, sizeof change->text, "too many features, or a name too long");
+            snprintf(change->text, sizeof change->text, "too many features, or a feature name is too long");
             return PST_FULL;
         }
         memmove(&next->features[at + 1], &next->features[at],

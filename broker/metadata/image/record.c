@@ -194,7 +194,8 @@ static enum pst_status apply_partition_change(struct image_change *change, const
     (void)value;
     if (topic == NULL || r->partition_id < 0 || r->partition_id >= topic->partition_count ||
         topic->partitions[r->partition_id] == NULL) {
-        snprintf(change->text, sizeof change->text, "a change of an unknown partition %d", r->partition_id);
+        snprintf(change->text, sizeof change->text, "a record changes the unknown partition %d",
+                 r->partition_id);
         return PST_CORRUPT;
     }
     old = topic->partitions[r->partition_id];
@@ -287,7 +288,7 @@ static enum pst_status apply_clear_elr(struct image_change *change, const void *
     if (topic != NULL)
         return clear_eligible(change, topic);
     if (record->topic_name.length > 0) {
-        snprintf(change->text, sizeof change->text, "no topic is called %.*s",
+        snprintf(change->text, sizeof change->text, "topic %.*s does not exist",
                  STR_FORMAT(record->topic_name));
         return PST_CORRUPT;
     }
@@ -311,7 +312,7 @@ static enum pst_status apply_config(struct image_change *change, const void *mes
 
     (void)value;
     if (record->resource_type < 0 || record->resource_type > RESOURCE_TYPE_MAX) {
-        snprintf(change->text, sizeof change->text, "a configuration of resource type %d",
+        snprintf(change->text, sizeof change->text, "a config record has the unknown resource type %d",
                  record->resource_type);
         return PST_UNSUPPORTED;
     }
@@ -349,9 +350,8 @@ static enum pst_status apply_feature(struct image_change *change, const void *me
         return PST_OK;
     snprintf(change->text, sizeof change->text,
              "feature %.*s is at level %d, which this version does not know: it supports the metadata of "
-             "Apache Kafka "
-             "3.3 to 4.4 (metadata.version %d to %d). Upgrade Penstock, or format new controllers with "
-             "\"kafka-storage.sh format --release-version 4.4\"",
+             "Apache Kafka 3.3 to 4.4 (metadata.version %d to %d). Upgrade Penstock, or format new "
+             "controllers with \"kafka-storage.sh format --release-version 4.4\"",
              STR_FORMAT(record->name), level, METADATA_VERSION_MIN, METADATA_VERSION_MAX);
     return PST_UNSUPPORTED;
 }
@@ -555,7 +555,7 @@ static enum pst_status keep_ace(struct image_change *change, const struct uuid *
     if (kept != NULL)
         status = shared_map_remove(acls, acls_kind.key_of(kept));
     if (status == PST_OK && keep && shared_map_find(acls, acls_kind.key_of(&same)) != NULL) {
-        snprintf(change->text, sizeof change->text, "an access control entry is there twice, with two ids");
+        snprintf(change->text, sizeof change->text, "the same ACL is stored twice, with different ids");
         return PST_CORRUPT;
     }
     if (status == PST_OK)
@@ -715,7 +715,8 @@ enum pst_status record_apply(struct image_change *change, struct str value)
     enum pst_status status = frame_open(value, &reader, &type, &version);
 
     if (status != PST_OK) {
-        snprintf(change->text, sizeof change->text, "a record without a frame we know");
+        snprintf(change->text, sizeof change->text,
+                 "the record's frame is malformed or has an unknown version");
         return status;
     }
     row = row_of(type);

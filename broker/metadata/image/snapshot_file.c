@@ -55,7 +55,7 @@ enum pst_status snapshot_read(const char *bytes, size_t length, md_batch_reader 
         at += info.size_bytes;
     }
     if (status == PST_OK && (length == 0 || (info.attributes & RECORD_BATCH_CONTROL) == 0)) {
-        snprintf(reason, MD_REASON_MAX, "snapshot: has no footer");
+        snprintf(reason, MD_REASON_MAX, "snapshot: the footer is missing");
         return PST_CORRUPT;
     }
     return status;

@@ -231,7 +231,7 @@ static void only_kafkas_authorizer_is_there(void **state)
 {
     static const struct row refused[] = {
         {"authorizer.class.name=org.example.Open",
-         "authorizer.class.name=org.example.Open: there is only org."},
+         "authorizer.class.name=org.example.Open: the only supported authorizer is org."},
         {"super.users=User:a;admin", "super.users=User:a;admin: expected TYPE:NAME"},
     };
     static const struct row taken[] = {
