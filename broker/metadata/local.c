@@ -130,7 +130,16 @@ const struct metadata_image *md_write_image(const struct md_write *write)
     return write->begun ? write->change.next : write->md->image;
 }
 
-enum pst_status md_write_commit(struct md_write *write)
+static void md_write_abandon(struct md_write *write)
+{
+    if (write->begun)
+        image_change_end(&write->change);
+    write->begun = false;
+}
+
+/* Appends the batch, syncs it, publishes the image and notifies the subscribers. Writes nothing if no
+ * record was added. Ends the write in either case. */
+static enum pst_status md_write_commit(struct md_write *write)
 {
     struct metadata *md = write->md;
     struct md_local *local = md_local_of(md);
@@ -171,13 +180,6 @@ end:
             LOG_WARN("metadata.snapshot", "reason=\"%s\"", pst_status_text(snapshot));
     }
     return status;
-}
-
-void md_write_abandon(struct md_write *write)
-{
-    if (write->begun)
-        image_change_end(&write->change);
-    write->begun = false;
 }
 
 /* Maps the status of a commit to a Kafka error code and message. */

@@ -49,13 +49,9 @@ void md_write_add(struct md_write *write, enum metadata_record_type type, int16_
                   const struct message_schema *schema, const void *message);
 /* Returns the image as it will be after the commit. */
 const struct metadata_image *md_write_image(const struct md_write *write);
-/* Appends the batch, syncs it, publishes the image and notifies the subscribers. Writes nothing if no
- * record was added. Ends the write in either case. */
-MUST_CHECK enum pst_status md_write_commit(struct md_write *write);
-void md_write_abandon(struct md_write *write);
 
-/* Commits the write, or abandons it if `validate_only` is set, and stores the outcome in the operation.
- * Returns the operation's error, for the caller to copy to the items. */
+/* Commits the write (append, sync, publish), or abandons it if `validate_only` is set, and stores the outcome
+ * in the operation. Returns the operation's error, for the caller to copy to the items. */
 int16_t md_write_end(struct md_write *write, bool validate_only, struct metadata_intent *intent);
 /* Validates a replica list that a client has chosen. Returns the error message, or NULL if the list is
  * valid. *factor is the length that all lists of a topic must share; pass 0 with the first list, which

@@ -27,6 +27,12 @@ static bool count_quota(void *arg, void *value)
     return true;
 }
 
+static int compare_quota_parts(const void *a, const void *b)
+{
+    return str_compare(((const struct metadata_quota_part *)a)->type,
+                       ((const struct metadata_quota_part *)b)->type);
+}
+
 bool metadata_quota_read(struct str frame, struct arena *arena, struct metadata_quota *ret)
 {
     const struct client_quota_record *record = record_read(frame, &client_quota_record_schema, arena);
@@ -38,7 +44,7 @@ bool metadata_quota_read(struct str frame, struct arena *arena, struct metadata_
     for (int32_t i = 0; i < record->entity_count; i++)
         parts[i] = (struct metadata_quota_part){record->entity[i].entity_type, record->entity[i].entity_name};
     if (record->entity_count > 1)
-        qsort(parts, (size_t)record->entity_count, sizeof *parts, metadata_quota_compare_parts);
+        qsort(parts, (size_t)record->entity_count, sizeof *parts, compare_quota_parts);
     *ret = (struct metadata_quota){parts, record->entity_count, record->key, record->value};
     return true;
 }
@@ -50,12 +56,6 @@ static bool read_quota(void *arg, void *value)
 
     return !record_is_of(frame, RECORD_CLIENT_QUOTA) ||
            metadata_quota_read(frame, reading->arena, &reading->quotas[reading->count++]);
-}
-
-int metadata_quota_compare_parts(const void *a, const void *b)
-{
-    return str_compare(((const struct metadata_quota_part *)a)->type,
-                       ((const struct metadata_quota_part *)b)->type);
 }
 
 bool metadata_quotas(const struct metadata_image *image, struct arena *arena, struct metadata_quota **ret,
@@ -113,7 +113,7 @@ static void sort_parts(struct metadata_altered_quota *quota)
     }
     quota->part_count = left;
     if (left > 1)
-        qsort(quota->parts, (size_t)left, sizeof *quota->parts, metadata_quota_compare_parts);
+        qsort(quota->parts, (size_t)left, sizeof *quota->parts, compare_quota_parts);
 }
 
 static bool is_address(struct str name)

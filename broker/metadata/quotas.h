@@ -20,8 +20,6 @@ struct metadata_quota {
 
 #define QUOTA_PARTS_MAX 3 /* the number of entity types */
 
-int metadata_quota_compare_parts(const void *a, const void *b); /* by type, for qsort */
-
 /* Lists every quota in the arena, in no particular order. Returns false if out of memory. Any thread. */
 bool metadata_quotas(const struct metadata_image *image, struct arena *arena, struct metadata_quota **ret,
                      size_t *ret_count);

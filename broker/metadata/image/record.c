@@ -523,7 +523,7 @@ static enum pst_status apply_unregister(struct image_change *change, const void 
 
 /* ---- opaque records, stored under "type:identity" ---- */
 
-struct str record_ace_key(const struct uuid *id, char ret[ACE_KEY_BYTES])
+static struct str record_ace_key(const struct uuid *id, char ret[ACE_KEY_BYTES])
 {
     memcpy(ret, ACE_KEY_START, sizeof ACE_KEY_START - 1);
     memcpy(ret + sizeof ACE_KEY_START - 1, id->bytes, sizeof id->bytes);

@@ -56,7 +56,6 @@ const void *record_read(struct str value, const struct message_schema *schema, s
 /* The key under which the image stores an access control entry. */
 #define ACE_KEY_START "ace:"
 #define ACE_KEY_BYTES (sizeof ACE_KEY_START - 1 + sizeof(struct uuid))
-struct str record_ace_key(const struct uuid *id, char ret[ACE_KEY_BYTES]);
 /* record_quota_key appends the key under which the image stores a quota. It sorts record->entity. */
 struct client_quota_record;
 void record_quota_key(struct client_quota_record *record, struct buf *out);
