@@ -1,4 +1,4 @@
-"""What happens to the log directories of a broker while it is down."""
+"""Changes to the log directories of a broker while it is down."""
 import glob
 import os
 import shutil
@@ -13,7 +13,7 @@ def partition_folders(disks: list[str], pattern: str = "*") -> list[str]:
 
 
 def batch_positions(segment: str) -> list[int]:
-    """Where each batch starts, and where the last one ends. A killed broker may leave zeros behind that."""
+    """Returns where each batch starts and where the last one ends. A killed broker may leave zeros after that."""
     with open(segment, "rb") as f:
         data = f.read()
     positions = [0]
@@ -49,7 +49,7 @@ def restore(disks: list[str]) -> None:
 
 
 def lose_tails(disks: list[str], zeros: bool) -> None:
-    """The second half of every active segment reads as zeros, or is cut off exactly between two batches."""
+    """Zeroes the second half of every active segment, or truncates it exactly between two batches."""
     for folder in partition_folders(disks):
         for segment in sorted(glob.glob(os.path.join(folder, "*.log")))[-1:]:
             positions = batch_positions(segment)

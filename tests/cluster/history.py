@@ -1,4 +1,4 @@
-"""What must be true once all replicas are in sync again, whatever has happened to the cluster.
+"""Checks the guarantees that must hold once all replicas are in sync again, whatever has happened to the cluster.
 
 Each check returns the violations that it finds. It raises AssertionError while it cannot tell yet, and the caller retries."""
 import struct
@@ -11,13 +11,13 @@ from transactions import fetch, read_committed
 
 
 def read_replica(routes: Routes, node_id: int, topic: str, partition: int) -> bytes:
-    """Every batch below the high watermark that the replica has at the first fetch, byte for byte."""
+    """Returns every batch below the high watermark that the replica has at the first fetch, byte for byte."""
     data, offset, end = b"", 0, None
     while True:
-        answer = routes.ask(node_id, "Fetch", 12, {
+        response = routes.ask(node_id, "Fetch", 12, {
             "replicaId": -1, "maxWaitMs": 0, "minBytes": 0, "maxBytes": 16 << 20, "topics": [
                 {"topic": topic, "partitions": [{"partition": partition, "fetchOffset": offset, "partitionMaxBytes": 4 << 20}]}]})
-        part = answer["responses"][0]["partitions"][0]
+        part = response["responses"][0]["partitions"][0]
         assert part["errorCode"] == 0, "%s-%d at %d: error %d" % (topic, partition, node_id, part["errorCode"])
         records = part["records"] or b""
         at = 0
@@ -77,7 +77,7 @@ def check_batch(routes: Routes, node_id: int, topic: str, partition: int, offset
 
 
 def check_transactions(routes: Routes, workers: list[Transactions]) -> list[str]:
-    """Committed ones are in every partition once, aborted ones nowhere, others here and there or not at all."""
+    """A committed transaction is in every partition once, an aborted one in none, and one with an unknown outcome in all or none."""
     faults, topic, partitions = [], workers[0].topic, workers[0].partitions
     for partition in range(partitions):
         part = fetch(routes.to(routes.leader(topic, partition)), topic, 0, partition)

@@ -44,7 +44,7 @@ class Link:
                         return
                     ends[from_client].sendall(data)
         except OSError:
-            pass  # one side has gone, or the link was cut
+            pass  # one side has closed, or the link was cut
         finally:
             self.open.difference_update(ends)
             for end in ends:

@@ -1,4 +1,4 @@
-"""Clients that keep a history: what they sent, what was acknowledged, and what they cannot know.
+"""Clients that keep a history: what they sent, what was acknowledged, and which outcomes are unknown.
 
 Each worker is a thread with its own connections. It retries for ever, as clients do; the test decides when it has to make
 progress. A worker records a fault when a response already breaks a guarantee. history.py finds the rest at the end."""
@@ -13,7 +13,7 @@ from collections.abc import Callable
 import penstock
 from nodes import Cluster
 from penstock import array, batch, string
-from routes import DUPLICATE, GROUP, PASSING, Producer, Refused, RoamingRoutes
+from routes import DUPLICATE, GROUP, RETRIABLE, Producer, Refused, RoamingRoutes
 from transactions import read_committed
 
 TRANSIENT = (OSError, penstock.Closed, AssertionError)
@@ -65,7 +65,7 @@ class Worker(threading.Thread):
 
 
 class Writer(Worker):
-    """An idempotent producer, alone in its partition: acks=all, one batch after the other, each until it is acknowledged."""
+    """An idempotent producer, the only one of its partition. It sends one batch at a time with acks=all, and retries until the ack."""
 
     def __init__(self, cluster: Cluster, topic: str, partition: int) -> None:
         super().__init__(cluster, "writer-%d" % partition)
@@ -92,7 +92,7 @@ class Writer(Worker):
                 "topicData": [{"name": self.topic, "partitionData": [{"index": self.partition, "records": data}]}]}
             )["responses"][0]["partitionResponses"][0]
             error = result["errorCode"]
-            assert error not in PASSING, "error %d from broker %d" % (error, leader)
+            assert error not in RETRIABLE, "error %d from broker %d" % (error, leader)
             if error not in (0, DUPLICATE):
                 raise Fault("broker %d returned error %d for sequence %d" % (leader, error, sequence))
             if error == 0 and result["baseOffset"] != sequence:
@@ -161,7 +161,7 @@ class Transactions(Worker):
 
     def turn(self) -> None:
         number, self.next, ends = self.next, self.next + 1, False
-        commit = number % 2 == 0  # a lost marker shows when the next one decides otherwise
+        commit = number % 2 == 0  # alternate, so that the next marker exposes a lost one
         try:
             if self.producer is None:
                 self.producer = Producer(self.routes, self.name, self.epochs)
@@ -256,7 +256,7 @@ class Offsets(Worker):
 
 
 class Member:
-    """`penstock consume` as a member of a group: a process, and a thread that keeps what it prints."""
+    """`penstock consume` as a member of a group: a process, and a thread that collects its output."""
 
     def __init__(self, cluster: Cluster, topic: str, group: str, number: int) -> None:
         self.name, self.seen = "member-%d" % number, set()

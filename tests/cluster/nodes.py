@@ -1,4 +1,4 @@
-"""A cluster of our own for a test: Apache Kafka's controllers, our brokers beside them, and Apache's where wanted.
+"""A test cluster: Apache Kafka's controllers, Penstock brokers, and optionally Apache Kafka brokers.
 
 Every node is a process that this test has started, on 127.0.0.1, with its data below one folder."""
 import os
@@ -18,7 +18,7 @@ from install import INSTALL, QUICK_JVM, Failure, java, tail  # noqa: E402
 from kafka import START_SECONDS  # noqa: E402
 
 CLUSTER_ID = "clusterAAAAAAAAAAAAAAA"
-SESSION_MS = 3000  # Kafka's default is 9 s: tests see failures sooner
+SESSION_MS = 3000  # shorter than Kafka's 9 s, so that tests see failures sooner
 
 COMMON = """controller.listener.names=CONTROLLER
 listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT
@@ -36,7 +36,7 @@ RESERVED: list[socket.socket] = []
 
 
 def free_ports(count: int) -> list[int]:
-    """Ports that stay reserved while their node is down, so that neither this test nor one beside it picks them again.
+    """Ports that stay reserved while their node is down, so that neither this test nor a concurrent one picks them again.
 
     A server with SO_REUSEADDR can listen on a reserved port. Without a server, connections to it are refused."""
     ports = []
@@ -91,8 +91,8 @@ class Node:
         self.process.wait(START_SECONDS)
 
 
-def kafka_answers(port: int) -> bool:
-    """Whether somebody answers ApiVersions there."""
+def kafka_responds(port: int) -> bool:
+    """Returns whether a server on this port responds to ApiVersions."""
     try:
         client = penstock.Client(port, 2)
     except OSError:
@@ -106,7 +106,7 @@ def kafka_answers(port: int) -> bool:
 
 
 class Cluster:
-    """Controllers first; then brokers are added by node id."""
+    """Starts the controllers. The test then adds brokers by node id."""
 
     def __init__(self, folder: str | None = None, controllers: int = 1, features: Iterable[str] = (),
                  session_ms: int = SESSION_MS) -> None:
@@ -130,11 +130,11 @@ class Cluster:
             node.format(self.features)
             node.start()
         for node, port in zip(self.controllers, self.ports):
-            penstock.wait_for(lambda port=port: kafka_answers(port), "controller at %d: %s" % (port, tail(node.log)), START_SECONDS)
+            penstock.wait_for(lambda port=port: kafka_responds(port), "controller at %d: %s" % (port, tail(node.log)), START_SECONDS)
         return self
 
     def add(self, node_id: int, settings: Iterable[str] = ()) -> "Broker":
-        """One of ours."""
+        """Adds a Penstock broker."""
         self.brokers[node_id] = Broker(self, node_id, settings)
         return self.brokers[node_id]
 
@@ -148,7 +148,7 @@ class Cluster:
         node.format(self.features)
         node.start()
         self.apache[node_id] = node
-        penstock.wait_for(lambda: kafka_answers(port), "Apache broker %d: %s" % (node_id, tail(node.log)), START_SECONDS)
+        penstock.wait_for(lambda: kafka_responds(port), "Apache broker %d: %s" % (node_id, tail(node.log)), START_SECONDS)
         return node
 
     def bootstrap(self) -> str:
@@ -156,7 +156,7 @@ class Cluster:
         return ",".join("127.0.0.1:%d" % node.port for node in [*nodes, *self.apache.values()])
 
     def tool(self, main: str, *arguments: str, seconds: int = 120) -> str:
-        """One of Apache's tools, by its class; what it prints."""
+        """Runs one of Apache Kafka's tools by its class name, and returns its output."""
         done = subprocess.run(java(main, *arguments), timeout=seconds, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, text=True)
         if done.returncode:
@@ -164,7 +164,7 @@ class Cluster:
         return done.stdout
 
     def stop(self) -> None:
-        """Everything at once: what the nodes hold is thrown away."""
+        """Kills all nodes, because their data is no longer needed."""
         for broker in self.brokers.values():
             if broker.process and broker.is_alive():
                 broker.kill()
@@ -183,7 +183,7 @@ class Cluster:
 
 
 class Broker(penstock.Broker):
-    """A penstockd that joins the cluster.  It keeps its port: others have it in their metadata."""
+    """A penstockd that joins the cluster.  It keeps its port across restarts, because the metadata has it."""
 
     def __init__(self, cluster: Cluster, node_id: int, settings: Iterable[str] = ()) -> None:
         super().__init__("b%d" % node_id, [
@@ -197,7 +197,7 @@ class Broker(penstock.Broker):
 
 
 def eventually(check: "callable", seconds: float = 30, what: str = "") -> object:
-    """Until check() returns something true and raises nothing."""
+    """Retries until check() returns something true and raises nothing."""
     end = time.monotonic() + seconds
     while True:
         try:

@@ -1,4 +1,4 @@
-"""Requests that find their broker: the leader of a partition, or the coordinator of a group or transactional id."""
+"""Routes requests to the right broker: the leader of a partition, or the coordinator of a group or transactional id."""
 import time
 
 from nodes import Cluster, eventually
@@ -7,20 +7,20 @@ from messages import ask
 from transactions import TRANSACTIONAL
 
 GROUP, TXN = 0, 1
-ANSWER_SECONDS = 8  # a broker that is stopped does not say so
+RESPONSE_SECONDS = 8  # a paused broker causes no connection error
 PATIENCE_SECONDS = 90
-# loading, not available, not the coordinator; not the leader, no topic yet; timed out, storage, too few replicas; a
-# transaction that still ends; epochs that the other side has not heard of; replica not available, network error
-PASSING = (14, 15, 16, 6, 3, 5, 7, 56, 19, 20, 51, 74, 75, 9, 13)
+# Retriable errors: loading, not available, not the coordinator; not the leader, no topic yet; timed out, storage, too few
+# replicas; concurrent transactions; fenced or unknown leader epoch; replica not available, network error
+RETRIABLE = (14, 15, 16, 6, 3, 5, 7, 56, 19, 20, 51, 74, 75, 9, 13)
 DUPLICATE = 46
 
 
 class Refused(Exception):
-    """An answer with an error that does not pass."""
+    """A response with an error that is not retriable."""
 
 
 class Routes:
-    """A connection to each broker of a cluster, ours and Apache's."""
+    """A connection to each broker of a cluster, Penstock or Apache Kafka."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster, self.clients, self.last = cluster, {}, 0
@@ -29,11 +29,11 @@ class Routes:
         client = self.clients.get(node_id)
         if client is None:
             node = self.cluster.brokers.get(node_id) or self.cluster.apache[node_id]
-            client = self.clients[node_id] = Client(node.port, ANSWER_SECONDS)
+            client = self.clients[node_id] = Client(node.port, RESPONSE_SECONDS)
         return client
 
     def forget(self) -> None:
-        """After a broker has died or moved."""
+        """Closes all connections. Call it after a broker has died or moved."""
         for client in self.clients.values():
             client.close()
         self.clients = {}
@@ -42,28 +42,28 @@ class Routes:
         client = self.to(node_id)
         try:
             return ask(client, name, version, body)
-        except Exception:  # the answer may still come, and belongs to nobody then
+        except Exception:  # a late response would be mistaken for that of the next request
             client.close()
             del self.clients[node_id]
             raise
 
     def ask_any(self, name: str, version: int, body: dict) -> dict:
-        """The broker that answered last, until it does not."""
+        """Sends the request to the broker that responded last, or to the next one that responds."""
         nodes = sorted([*self.cluster.brokers, *self.cluster.apache])
         for node_id in nodes[self.last:] + nodes[:self.last]:
             try:
                 return self.ask(node_id, name, version, body)
             except (OSError, Closed):
                 self.last = (nodes.index(node_id) + 1) % len(nodes)
-        raise Closed("no broker answers")
+        raise Closed("no broker responds")
 
     def create_topic(self, name: str, partitions: int, replicas: int, settings: dict[str, str] | None = None) -> None:
         configs = [{"name": key, "value": value} for key, value in (settings or {}).items()]
 
         def create() -> bool:
-            answer = self.ask_any("CreateTopics", 5, {"timeoutMs": 10000, "topics": [
+            response = self.ask_any("CreateTopics", 5, {"timeoutMs": 10000, "topics": [
                 {"name": name, "numPartitions": partitions, "replicationFactor": replicas, "configs": configs}]})
-            assert answer["topics"][0]["errorCode"] in (0, 36), answer
+            assert response["topics"][0]["errorCode"] in (0, 36), response
             return True
         eventually(create)
         eventually(lambda: all(self.leader(name, index) >= 0 for index in range(partitions)))
@@ -81,15 +81,15 @@ class Routes:
         return found["nodeId"]
 
     def ask_coordinator(self, key: str, kind: int, name: str, version: int, body: dict, error_of: "callable" = None) -> dict:
-        """Until there is an answer, or an error that does not pass.  error_of: where the answer has it."""
-        def answered() -> dict:
-            answer = self.ask(self.coordinator(key, kind), name, version, body)
-            error = error_of(answer) if error_of else answer["errorCode"]
-            assert error not in PASSING, error
+        """Retries until success or a non-retriable error. error_of extracts the error code from the response."""
+        def attempt() -> dict:
+            response = self.ask(self.coordinator(key, kind), name, version, body)
+            error = error_of(response) if error_of else response["errorCode"]
+            assert error not in RETRIABLE, error
             if error != 0:
                 raise Refused("%s for %s: error %d" % (name, key, error))
-            return answer
-        return eventually(answered, PATIENCE_SECONDS, "%s for %s" % (name, key))
+            return response
+        return eventually(attempt, PATIENCE_SECONDS, "%s for %s" % (name, key))
 
 
 class RoamingRoutes(Routes):
@@ -122,12 +122,12 @@ class RoamingRoutes(Routes):
 
 
 class Producer:
-    """A transactional producer; epochs=True: it speaks transaction.version 2."""
+    """A transactional producer. With epochs=True it uses transaction.version 2."""
 
     def __init__(self, routes: Routes, txn_id: str, epochs: bool = True) -> None:
         self.routes, self.txn_id, self.epochs = routes, txn_id, epochs
-        answer = self.ask("InitProducerId", 5, {"transactionalId": txn_id, "transactionTimeoutMs": 60000})
-        self.id, self.epoch, self.sequences, self.added = answer["producerId"], answer["producerEpoch"], {}, set()
+        response = self.ask("InitProducerId", 5, {"transactionalId": txn_id, "transactionTimeoutMs": 60000})
+        self.id, self.epoch, self.sequences, self.added = response["producerId"], response["producerEpoch"], {}, set()
 
     def ask(self, name: str, version: int, body: dict, error_of: "callable" = None) -> dict:
         return self.routes.ask_coordinator(self.txn_id, TXN, name, version, body, error_of)
@@ -146,11 +146,11 @@ class Producer:
 
         def produce() -> bool:
             data = batch(values, producer=(self.id, self.epoch, sequence), attributes=TRANSACTIONAL)
-            answer = self.routes.ask(self.routes.leader(topic, partition), "Produce", 12 if self.epochs else 11, {
+            response = self.routes.ask(self.routes.leader(topic, partition), "Produce", 12 if self.epochs else 11, {
                 "transactionalId": self.txn_id, "acks": -1, "timeoutMs": 5000,
                 "topicData": [{"name": topic, "partitionData": [{"index": partition, "records": data}]}]})
-            error = answer["responses"][0]["partitionResponses"][0]["errorCode"]
-            assert error not in PASSING, error
+            error = response["responses"][0]["partitionResponses"][0]["errorCode"]
+            assert error not in RETRIABLE, error
             if error not in (0, DUPLICATE):
                 raise Refused("Produce to %s-%d: error %d" % (topic, partition, error))
             return True
@@ -166,20 +166,20 @@ class Producer:
             lambda a: a["topics"][0]["partitions"][0]["errorCode"])
 
     def end(self, commit: bool = True) -> None:
-        answer = self.ask("EndTxn", 5 if self.epochs else 4, {**self.who(), "committed": commit})
+        response = self.ask("EndTxn", 5 if self.epochs else 4, {**self.who(), "committed": commit})
         if self.epochs:
-            if (self.id, self.epoch) != (answer["producerId"], answer["producerEpoch"]):
+            if (self.id, self.epoch) != (response["producerId"], response["producerEpoch"]):
                 self.sequences = {}
-            self.id, self.epoch = answer["producerId"], answer["producerEpoch"]
+            self.id, self.epoch = response["producerId"], response["producerEpoch"]
         self.added = set()
 
 
 def committed_offset(routes: Routes, group: str, topic: str) -> int:
-    """Waits for open transactions."""
+    """Returns the committed offset, after waiting for open transactions."""
     def fetched() -> dict:
-        answer = routes.ask_coordinator(group, GROUP, "OffsetFetch", 7, {
+        response = routes.ask_coordinator(group, GROUP, "OffsetFetch", 7, {
             "groupId": group, "requireStable": True, "topics": [{"name": topic, "partitionIndexes": [0]}]})
-        part = answer["topics"][0]["partitions"][0]
+        part = response["topics"][0]["partitions"][0]
         assert part["errorCode"] == 0, part
         return part
     return eventually(fetched)["committedOffset"]

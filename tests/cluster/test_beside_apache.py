@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""One of our brokers and one of Apache's in the same place of a cluster say the same.
+"""A Penstock broker and an Apache Kafka broker give the same responses when they have the same roles in a cluster.
 
-Broker 1 is Apache's, 2 and 3 are ours; partitions are laid out so that 2 has of each kind (led, followed, elsewhere) what 1 has.
-Then Apache's tools look after the cluster through either."""
+Broker 1 is Apache Kafka; 2 and 3 are Penstock. For each partition that broker 1 leads, follows or lacks, broker 2 has a counterpart.
+Then Apache Kafka's tools manage the cluster through either broker."""
 import json
 import os
 import re
@@ -11,7 +11,7 @@ from nodes import Cluster, eventually
 from penstock import batch, run
 from questions import Asker, differences, plain_batches
 
-MIRROR = {0: 1, 1: 0, 2: 3, 3: 2, 4: 5, 5: 4}  # partitions with 1 and 2 in each other's places
+MIRROR = {0: 1, 1: 0, 2: 3, 3: 2, 4: 5, 5: 4}  # pairs of partitions in which brokers 1 and 2 swap roles
 LAYOUT = {"single": [[1], [2], [3], [3]], "double": [[1, 2], [2, 1], [1, 3], [2, 3], [3, 1], [3, 2]]}
 MISSING = 9
 PARTITION_FIELDS = {"partitionIndex", "partition", "index"}
@@ -20,7 +20,7 @@ OWN_FIELDS = {"port", "controllerId", "timestamp", "logDir", "usableBytes", "tot
 
 
 def as_if_1(value: object, ours: bool, field: str = "") -> object:
-    """An answer of broker 2 as 1 would have given it; that of 1 as it is."""
+    """Normalizes a response. If it comes from broker 2, translates it to what broker 1 would have sent."""
     if isinstance(value, dict):
         return {name: as_if_1(part, ours, name) for name, part in value.items()}
     if isinstance(value, list):
@@ -38,17 +38,17 @@ def as_if_1(value: object, ours: bool, field: str = "") -> object:
 def compare(api: str, values: dict, versions: tuple = ()) -> None:
     common = set(apache.versions(api)) & set(ours.versions(api))
     for version in versions or (max(common),):
-        answers = [as_if_1(asker.call(api, version, values), asker is ours) for asker in (apache, ours)]
-        assert not differences(*answers), "%s %d: %s" % (api, version, differences(*answers)[:5])
+        responses = [as_if_1(asker.call(api, version, values), asker is ours) for asker in (apache, ours)]
+        assert not differences(*responses), "%s %d: %s" % (api, version, differences(*responses)[:5])
 
 
 def topics(name: str, partitions: str, partition: "callable") -> list:
-    """Every partition of both topics, and one that is not there."""
+    """Lists every partition of both topics, and one that does not exist."""
     return [{name: topic, partitions: [partition(i) for i in [*range(len(layout)), MISSING]]}
             for topic, layout in LAYOUT.items()]
 
 
-def answers_depend_on_the_place_alone() -> None:
+def responses_depend_only_on_the_role() -> None:
     names = {"topics": [{"name": topic} for topic in LAYOUT]}
     compare("Metadata", names, (0, 1, 5, 12))
     compare("DescribeTopicPartitions", dict(names, responsePartitionLimit=100))
@@ -71,8 +71,8 @@ def answers_depend_on_the_place_alone() -> None:
     compare("ElectLeaders", {"electionType": 0, "timeoutMs": 30000, "topicPartitions": topics("topic", "partitions", int)})
 
 
-def say_the_same(tool: str, *arguments: str) -> str:
-    """What Apache's tool prints, asked of either broker."""
+def same_output(tool: str, *arguments: str) -> str:
+    """Runs an Apache Kafka tool against both brokers, checks that the outputs are equal, and returns one."""
     texts = [re.sub(r"^\d{4}-\d\d-\d\d [\d:,]+ ", "", cluster.tool("org.apache.kafka.tools." + tool, "--bootstrap-server",
                                                                     "127.0.0.1:%d" % port, *arguments), flags=re.M)
              for port in (apache.port, ours.port)]
@@ -80,22 +80,22 @@ def say_the_same(tool: str, *arguments: str) -> str:
     return texts[1]
 
 
-def tools_look_after_the_cluster_through_us() -> None:
+def kafka_tools_manage_the_cluster_through_penstock() -> None:
     wanted = os.path.join(cluster.folder, "wanted.json")
     with open(wanted, "w") as file:
         json.dump({"version": 1, "partitions": [{"topic": "single", "partition": 0, "replicas": [3, 2]}]}, file)
     move = ("reassign.ReassignPartitionsCommand", "--reassignment-json-file", wanted)
     cluster.tool("org.apache.kafka.tools." + move[0], "--bootstrap-server", "127.0.0.1:%d" % ours.port, *move[1:], "--execute")
-    eventually(lambda: "single-0 is completed" in say_the_same(*move, "--verify"), 60)
-    assert "Isr: 2,3" in say_the_same("TopicCommand", "--describe", "--topic", "single")
+    eventually(lambda: "single-0 is completed" in same_output(*move, "--verify"), 60)
+    assert "Isr: 2,3" in same_output("TopicCommand", "--describe", "--topic", "single")
     third.kill()
-    eventually(lambda: "Replicas: 3,2\tIsr: 2\t" in say_the_same("TopicCommand", "--describe", "--under-replicated-partitions"), 60)
+    eventually(lambda: "Replicas: 3,2\tIsr: 2\t" in same_output("TopicCommand", "--describe", "--under-replicated-partitions"), 60)
     third.start()
-    eventually(lambda: say_the_same("TopicCommand", "--describe", "--under-replicated-partitions").strip() == "", 60)
+    eventually(lambda: same_output("TopicCommand", "--describe", "--under-replicated-partitions").strip() == "", 60)
     elected = cluster.tool("org.apache.kafka.tools.LeaderElectionCommand", "--bootstrap-server", "127.0.0.1:%d" % ours.port,
                            "--election-type", "preferred", "--topic", "single", "--partition", "0")
     assert "Successfully completed leader election" in elected, elected
-    eventually(lambda: "Partition: 0\tLeader: 3\t" in say_the_same("TopicCommand", "--describe", "--topic", "single"), 30)
+    eventually(lambda: "Partition: 0\tLeader: 3\t" in same_output("TopicCommand", "--describe", "--topic", "single"), 30)
 
 
 def make_topics() -> None:
@@ -107,7 +107,7 @@ def make_topics() -> None:
 
 
 def serves_what_it_leads(asker: Asker, node_id: int) -> bool:
-    """Its metadata may know the leaders a moment earlier."""
+    """A broker's metadata may show a leadership shortly before the broker serves it."""
     for topic in asker.call("Metadata", 12, {"topics": [{"name": topic} for topic in LAYOUT]})["topics"]:
         parts = topic["partitions"] or []
         led = [{"partitionIndex": part["partitionIndex"], "timestamp": -1} for part in parts if part["leaderId"] == node_id]
@@ -125,4 +125,4 @@ with Cluster() as cluster:
     apache, ours = Asker(apache_port), Asker(second.port)
     make_topics()
     eventually(lambda: serves_what_it_leads(apache, 1) and serves_what_it_leads(ours, 2))
-    run(answers_depend_on_the_place_alone, tools_look_after_the_cluster_through_us)
+    run(responses_depend_only_on_the_role, kafka_tools_manage_the_cluster_through_penstock)

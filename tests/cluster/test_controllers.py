@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What brokers do and say when something is wrong between them and their controller."""
+"""How brokers behave, and what they report, when they have a problem with their controller."""
 import http.client
 import os
 import re
@@ -17,7 +17,7 @@ def the_id_of_a_controller_is_refused() -> None:
     broker = Broker(cluster, 3001, ["initial.broker.registration.timeout.ms=600000"])
     done = subprocess.run(broker.command(), capture_output=True, text=True, timeout=60)
     assert done.returncode == 1 and "node.id=3001 is the id of a controller" in done.stderr, done.stderr
-    assert not os.path.exists(os.path.join(broker.dir, "meta.properties"))  # another id is all that the next start needs
+    assert not os.path.exists(os.path.join(broker.dir, "meta.properties"))  # so the next start only needs another id
 
 
 def a_pause_does_not_create_a_topic_twice() -> None:
@@ -47,7 +47,7 @@ def partition(topic: str) -> dict:
     return parts[0]
 
 
-def the_default_replication_factor_of_the_broker_counts() -> None:
+def the_default_replication_factor_of_the_broker_applies() -> None:
     eventually(lambda: cli("topics", "create", "plain")[0] == 0)
     assert cli("topics", "create", "single", "-r", "1")[0] == 0
     assert len(eventually(lambda: partition("plain"))["replicaNodes"]) == 2
@@ -79,7 +79,7 @@ def a_broker_is_ready_once_it_is_in_sync() -> None:
         nobody.bind(("127.0.0.1", 0))
         leader.settings.append("advertised.listeners=PLAINTEXT://127.0.0.1:%d" % nobody.getsockname()[1])
         leader.start()
-        eventually(lambda: get(leader, "/health/ready")[0] == 200)  # although the partitions of broker 2 alone have no leader
+        eventually(lambda: get(leader, "/health/ready")[0] == 200)  # although the partitions that only broker 2 has are leaderless
         follower.start()
         status, text = get(follower, "/health/ready")
         assert status == 503 and "catching up" in text, (status, text)
@@ -131,7 +131,7 @@ with Cluster() as cluster:
         cluster.add(node_id, ["penstock.http.listener=http://127.0.0.1:0", "default.replication.factor=2", "min.insync.replicas=2"]).start()
     run(the_id_of_a_controller_is_refused,
         a_pause_does_not_create_a_topic_twice,
-        the_default_replication_factor_of_the_broker_counts,
+        the_default_replication_factor_of_the_broker_applies,
         an_overridden_minimum_is_reported_with_a_command_that_works,
         a_broker_is_ready_once_it_is_in_sync,
         an_unregistered_broker_is_not_ready,

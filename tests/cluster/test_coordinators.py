@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Groups and transactions in a cluster: coordinators on all brokers, transactions over the partitions of several.
 
-With "apache" as its argument one of the brokers is Apache's."""
+With the argument "apache", one of the brokers is Apache Kafka."""
 import sys
 
 from nodes import Cluster, eventually
@@ -10,11 +10,11 @@ from routes import Producer, Routes, committed_offset
 from transactions import read_committed
 
 PARTITIONS, TRANSACTIONS = 4, 8
-ALONE = ["offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1"]
+ONE_REPLICA = ["offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1"]
 
 
 def transactions_span_brokers() -> None:
-    """Each commits records in every partition with an offset, aborts others, and commits again."""
+    """Each producer commits a transaction with an offset and records in every partition, aborts a second, and commits a third."""
     routes.create_topic("t", PARTITIONS, 1)
     assert len({routes.leader("t", index) for index in range(PARTITIONS)}) == 2
     homes = set()
@@ -35,10 +35,10 @@ def transactions_span_brokers() -> None:
 
 
 with Cluster() as cluster:
-    cluster.add(1, ALONE).start()
+    cluster.add(1, ONE_REPLICA).start()
     if "apache" in sys.argv:
-        cluster.add_apache(2, ALONE)
+        cluster.add_apache(2, ONE_REPLICA)
     else:
-        cluster.add(2, ALONE).start()
+        cluster.add(2, ONE_REPLICA).start()
     routes = Routes(cluster)
     run(transactions_span_brokers)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Cordoned log directories in a cluster: controllers place no replica on a broker that has no other."""
+"""Cordoned log directories in a cluster: the controllers place no replica on a broker whose directories are all cordoned."""
 import os
 
 from nodes import Cluster, eventually
@@ -23,7 +23,7 @@ def cordoned(node: int) -> list[str]:
 
 
 def replicas(topic: str) -> set[int]:
-    """The brokers that have one."""
+    """Returns the brokers that have a replica of the topic."""
     parts = ask(cluster.brokers[1].client(), "Metadata", 9, {"topics": [{"name": topic}]})["topics"][0]["partitions"]
     return {node for part in parts for node in part["replicaNodes"]}
 
@@ -33,7 +33,7 @@ def create(topic: str, partitions: int = 4, factor: int = 1) -> int:
 
 
 def a_cordoned_broker_gets_no_replicas() -> None:
-    """Of four partitions on two brokers some would always be on the second."""
+    """Without the cordon, some of four partitions would always be on the second broker."""
     eventually(lambda: create("before") == 0)
     eventually(lambda: replicas("before") == {1, 2})
     configure(2, "--add-config", "cordoned.log.dirs=*")
@@ -43,12 +43,12 @@ def a_cordoned_broker_gets_no_replicas() -> None:
     eventually(lambda: replicas("during") == {1})
 
 
-def what_it_has_is_served() -> None:
+def existing_replicas_are_still_served() -> None:
     client = cluster.brokers[2].client()
     assert 0 in [client.produce("before", batch([b"x"]), partition)[0] for partition in range(4)]
 
 
-def a_restart_does_not_forget_it() -> None:
+def the_cordon_survives_a_restart() -> None:
     cluster.brokers[2].stop()
     cluster.brokers[2].start()
     eventually(lambda: cordoned(2) == folders(2))
@@ -56,7 +56,7 @@ def a_restart_does_not_forget_it() -> None:
 
 
 def one_directory_is_left() -> None:
-    """The controllers count on the broker again, which then uses the other directory."""
+    """The controllers assign replicas to the broker again, and it uses the other directory."""
     configure(2, "--add-config", "cordoned.log.dirs=" + folders(2)[0])
     eventually(lambda: create("after", 6, 2) == 0)
     eventually(lambda: sum(name.startswith("after-") for name in os.listdir(folders(2)[1])) == 6)
@@ -69,11 +69,11 @@ def only_its_own_directories_can_be_named() -> None:
     except Exception as failure:  # noqa: BLE001  the tool says why
         assert "Missing entries : /elsewhere" in str(failure), failure
     else:
-        raise AssertionError("it was taken")
+        raise AssertionError("the setting was accepted")
 
 
 with Cluster() as cluster:
     for node_id in (1, 2):
         cluster.add(node_id, ["log.dirs=" + ",".join(folders(node_id))]).start()
-    run(a_cordoned_broker_gets_no_replicas, what_it_has_is_served, a_restart_does_not_forget_it, one_directory_is_left,
+    run(a_cordoned_broker_gets_no_replicas, existing_replicas_are_still_served, the_cordon_survives_a_restart, one_directory_is_left,
         only_its_own_directories_can_be_named)

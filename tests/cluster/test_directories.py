@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Brokers of a cluster with several log directories: the controllers know where replicas are, and lead elsewhere when one fails."""
+"""Brokers of a cluster with several log directories: the controllers know each replica's directory, so any replica can be elected."""
 import os
 
 from nodes import Cluster, eventually
@@ -36,7 +36,7 @@ def replicas_may_be_in_any_directory() -> None:
 
 
 def each_broker_can_lead_all_of_them() -> None:
-    """Which needs the controllers to know each replica's directory."""
+    """This requires the controllers to know each replica's directory."""
     for node in (1, 2):
         cluster.brokers[node].stop()
         eventually(lambda node=node: set(leaders()) == {3 - node}, 60)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A broker that comes back with less than it had never leads with it, and gets its replicas back without help.
+"""A broker that restarts with missing data never becomes the leader of that data, and restores its replicas without help.
 
 Broker 1 has two log directories, and is the preferred leader of every topic."""
 import glob
@@ -107,7 +107,7 @@ def an_old_copy_is_not_elected() -> None:
     eventually(lambda: routes.to(routes.leader("old", 0)).read_all("old", check_crc=False) == [*VALUES, b"later"])
 
 
-def a_new_or_removed_disk_is_made_up_for() -> None:
+def replicas_are_restored_after_a_disk_is_replaced_or_removed() -> None:
     topics = ("new-a", "new-b", "new-c", "new-d")  # enough for both disks to get one
     for topic in topics:
         create(topic)
@@ -157,5 +157,5 @@ with Cluster() as cluster:
     cluster.add(2).start()
     cluster.add(3).start()
     routes = Routes(cluster)
-    run(damage_after_a_clean_stop_does_not_spread, an_old_copy_is_not_elected, a_new_or_removed_disk_is_made_up_for,
+    run(damage_after_a_clean_stop_does_not_spread, an_old_copy_is_not_elected, replicas_are_restored_after_a_disk_is_replaced_or_removed,
         the_last_leader_with_an_empty_disk_waits_for_an_unclean_election, an_operator_can_accept_the_loss)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Coordinators whose partitions are below min.insync.replicas: they refuse changes at once, and go on with the rest."""
+"""Coordinators whose partitions are below min.insync.replicas: they reject writes at once, and still serve other requests."""
 import time
 from collections.abc import Callable
 
@@ -13,14 +13,14 @@ TWICE = ["offsets.topic.replication.factor=2", "transaction.state.log.replicatio
 
 
 def keys(kind: int, prefix: str) -> str:
-    """One that broker 1 coordinates."""
+    """Returns a key that broker 1 coordinates."""
     return next(key for key in (prefix + str(i) for i in range(100)) if eventually(lambda: routes.coordinator(key, kind)) == 1)
 
 
 def commit(offset: int, version: int = 7) -> int:
-    answer = ask(routes.to(1), "OffsetCommit", version, {"groupId": group, "generationIdOrMemberEpoch": -1, "memberId": "", "topics": [
+    response = ask(routes.to(1), "OffsetCommit", version, {"groupId": group, "generationIdOrMemberEpoch": -1, "memberId": "", "topics": [
         {"name": "t", "partitions": [{"partitionIndex": 0, "committedOffset": offset, "committedLeaderEpoch": -1}]}]})
-    return answer["topics"][0]["partitions"][0]["errorCode"]
+    return response["topics"][0]["partitions"][0]["errorCode"]
 
 
 def init(txn_id: str) -> int:
@@ -29,10 +29,10 @@ def init(txn_id: str) -> int:
 
 
 def add(producer: Producer, partition: int) -> int:
-    answer = ask(routes.to(1), "AddPartitionsToTxn", 3, {
+    response = ask(routes.to(1), "AddPartitionsToTxn", 3, {
         "v3AndBelowTransactionalId": producer.txn_id, "v3AndBelowProducerId": producer.id, "v3AndBelowProducerEpoch": producer.epoch,
         "v3AndBelowTopics": [{"name": "t", "partitions": [partition]}]})
-    return answer["resultsByTopicV3AndBelow"][0]["resultsByPartition"][0]["partitionErrorCode"]
+    return response["resultsByTopicV3AndBelow"][0]["resultsByPartition"][0]["partitionErrorCode"]
 
 
 def end(producer: Producer) -> int:
@@ -57,7 +57,7 @@ def beat(member: dict) -> int:
 
 
 def heartbeat(member: str, epoch: int) -> int:
-    """Of a member of the consumer protocol."""
+    """Sends a heartbeat of the consumer protocol (KIP-848)."""
     joins = {"rebalanceTimeoutMs": 60000, "subscribedTopicNames": ["t"], "topicPartitions": []} if epoch == 0 else {
         "rebalanceTimeoutMs": -1, "subscribedTopicNames": None, "topicPartitions": None}
     return ask(routes.to(1), "ConsumerGroupHeartbeat", 1, {"groupId": modern, "memberId": member, "memberEpoch": epoch, **joins})["errorCode"]
@@ -86,10 +86,10 @@ def changes_are_refused_at_once() -> None:
     eventually(lambda: in_sync("__consumer_offsets") == in_sync("__transaction_state") == {1}, 60)
     refused_at_once(lambda: commit(6), lambda: commit(7), lambda: init(txn), lambda: add(producer, 1), lambda: end(producer),
                     lambda: heartbeat("AAAAAAAAAAAAAAAAAAAAAg", 0))
-    assert add(producer, 0) == 0  # it is there
+    assert add(producer, 0) == 0  # already added, so nothing is written
     assert beat(member) == 0
     assert committed_offset(routes, group, "t") == 5
-    member = join(member["memberId"])  # the leader: a new generation
+    member = join(member["memberId"])  # the group leader rejoins, which begins a new generation
     assert member["errorCode"] == 0
     refused_at_once(lambda: sync(member))
     cluster.brokers[2].start()

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A group's lag, its reset and a search, at a broker that has only one of the three partitions.  Apache's broker has another."""
+"""Group lag, offset reset and search, on a broker that has only one of three partitions.  An Apache Kafka broker has another."""
 import signal
 
 from nodes import Cluster, eventually
@@ -9,19 +9,19 @@ from routes import Routes
 from metrics import scrape
 from test_views import Node
 
-GROUPS = []  # two that broker 1 coordinates: they ask for the same partitions
-LEADS = {}  # broker -> partition
+GROUPS = []  # two groups that broker 1 coordinates, with offsets for the same partitions
+PARTITION_OF_LEADER = {}  # broker -> partition
 
 
 def reset(**body: object) -> tuple[int, dict]:
     return ours.ask("POST", "/groups/%s/offsets" % GROUPS[0], body)
 
 
-def lags_count_the_partitions_of_others() -> None:
+def lag_includes_the_partitions_of_other_brokers() -> None:
     routes = Routes(cluster)
     routes.create_topic("t", 3, 1, {"retention.ms": "-1"})
-    LEADS.update({eventually(lambda p=p: routes.leader("t", p)): p for p in range(3)})
-    for node, partition in LEADS.items():
+    PARTITION_OF_LEADER.update({eventually(lambda p=p: routes.leader("t", p)): p for p in range(3)})
+    for node, partition in PARTITION_OF_LEADER.items():
         for i in range(10):
             eventually(lambda node=node, partition=partition, i=i: routes.to(node).produce("t", batch([b"v"], 1000 + i), partition) == (0, i))
     GROUPS.extend([name for name in "abcdefgh" if eventually(lambda name=name: routes.coordinator(name, 0)) == 1][:2])
@@ -42,22 +42,22 @@ def a_reset_moves_all_partitions() -> None:
     assert ours.get("/groups/" + GROUPS[0])["lag_records"] == 9
 
 
-def records_of_others_are_said_to_be_elsewhere() -> None:
-    status, problem = ours.ask("DELETE", "/topics/t/records", {"before": {str(LEADS[node]): 5 for node in (1, 2)}})
+def remote_partitions_are_reported_with_their_leader() -> None:
+    status, problem = ours.ask("DELETE", "/topics/t/records", {"before": {str(PARTITION_OF_LEADER[node]): 5 for node in (1, 2)}})
     assert status == 503 and "broker 2 leads" in problem["detail"], problem
     end = ours.get("/topics/t/records")[-1]["end"]
     assert (end["found"], end["partitions_left_out"]) == (10, 2), end
-    assert "broker 3 leads" in ours.ask("POST", "/topics/t/records", {"partition": LEADS[3]})[1]["detail"]
-    assert {ours.ask("POST", "/topics/t/records", {"time_ms": ms})[1]["partition"] for ms in (1, 2, 3)} == {LEADS[1]}
+    assert "broker 3 leads" in ours.ask("POST", "/topics/t/records", {"partition": PARTITION_OF_LEADER[3]})[1]["detail"]
+    assert {ours.ask("POST", "/topics/t/records", {"time_ms": ms})[1]["partition"] for ms in (1, 2, 3)} == {PARTITION_OF_LEADER[1]}
 
 
-def a_silent_leader_prevents_a_reset_by_half() -> None:
+def an_unresponsive_leader_prevents_a_partial_reset() -> None:
     cluster.brokers[2].process.send_signal(signal.SIGSTOP)
     status, problem = reset(to="earliest")
-    assert status == 503 and "partition %d of t" % LEADS[2] in problem["detail"], problem
-    assert reset(to="earliest", topics={"t": [LEADS[1], LEADS[3]]})[1]["again"] == 14
+    assert status == 503 and "partition %d of t" % PARTITION_OF_LEADER[2] in problem["detail"], problem
+    assert reset(to="earliest", topics={"t": [PARTITION_OF_LEADER[1], PARTITION_OF_LEADER[3]]})[1]["again"] == 14
     lags = {one["partition"]: one["lag"] for one in ours.get("/groups/%s/offsets" % GROUPS[0])["partitions"]}
-    assert lags == {LEADS[1]: 6, LEADS[2]: None, LEADS[3]: 3}, lags
+    assert lags == {PARTITION_OF_LEADER[1]: 6, PARTITION_OF_LEADER[2]: None, PARTITION_OF_LEADER[3]: 3}, lags
 
 
 if __name__ == "__main__":
@@ -66,5 +66,5 @@ if __name__ == "__main__":
         ours.start()
         cluster.add(2).start()
         cluster.add_apache(3)
-        run(lags_count_the_partitions_of_others, a_reset_moves_all_partitions, records_of_others_are_said_to_be_elsewhere,
-            a_silent_leader_prevents_a_reset_by_half)
+        run(lag_includes_the_partitions_of_other_brokers, a_reset_moves_all_partitions, remote_partitions_are_reported_with_their_leader,
+            an_unresponsive_leader_prevents_a_partial_reset)

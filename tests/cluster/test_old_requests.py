@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Old request versions and Kafka 3's topic settings work beside controllers that refuse them, and the broker that
+"""Old request versions and Kafka 3's topic settings work even though the controllers reject them, and the broker that
 forwards a change logs it."""
 from nodes import Cluster
 from messages import ask

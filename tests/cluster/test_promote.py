@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A broker that was a cluster of its own joins Apache Kafka's controllers with everything it has."""
+"""A standalone broker joins Apache Kafka's controllers and keeps all its data and metadata."""
 import json
 import os
 import shutil
@@ -19,7 +19,7 @@ def command(broker: Broker, *arguments: str, text: str | None = None) -> str:
 
 
 def security(broker: Broker) -> list[str]:
-    return [command(broker, *question) for question in (("users", "list"), ("acls", "list"), ("quotas", "list"),
+    return [command(broker, *arguments) for arguments in (("users", "list"), ("acls", "list"), ("quotas", "list"),
                                                         ("configs", "describe", "-t", "orders"))]
 
 
@@ -30,7 +30,7 @@ def promote(folder: str) -> dict:
 
 
 class Promoted(Cluster):
-    """Its controllers begin with what the broker has brought."""
+    """A cluster whose controllers start from the broker's exported metadata."""
 
     def start(self) -> "Promoted":
         for node in self.controllers:
@@ -61,16 +61,16 @@ def features_can_rise() -> None:
     eventually(lambda: len(cluster.brokers[1].client().read_all("orders")) == len(RECORDS) + 1)
 
 
-alone = Broker("b1", ["node.id=1", "penstock.http.listener=", *SETTINGS]).start()
-alone.client().create_topic("orders")
-alone.client().produce("orders", nodes.penstock.batch(RECORDS))
-command(alone, "users", "add", "alice", text="a long password\n")
-command(alone, "acls", "allow", "alice", "read", "topic", "orders")
-command(alone, "quotas", "set", "-u", "alice", "producer_byte_rate=1000000")
-command(alone, "configs", "set", "-t", "orders", "retention.ms=123456789")
-before = security(alone)
+standalone = Broker("b1", ["node.id=1", "penstock.http.listener=", *SETTINGS]).start()
+standalone.client().create_topic("orders")
+standalone.client().produce("orders", nodes.penstock.batch(RECORDS))
+command(standalone, "users", "add", "alice", text="a long password\n")
+command(standalone, "acls", "allow", "alice", "read", "topic", "orders")
+command(standalone, "quotas", "set", "-u", "alice", "producer_byte_rate=1000000")
+command(standalone, "configs", "set", "-t", "orders", "retention.ms=123456789")
+before = security(standalone)
 assert all("alice" in text for text in before[:3]), before
-alone.stop()
+standalone.stop()
 said = promote(os.path.join(TMP, "b1"))
 nodes.CLUSTER_ID = said["cluster"]
 with Promoted() as cluster:

@@ -9,7 +9,7 @@ from penstock import BUILD, batch, run
 from routes import Producer, Routes
 from transactions import read_committed
 
-ALONE = ["offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1"]
+ONE_REPLICA = ["offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1"]
 NOT_LEADER, PREFERRED = 6, 0
 
 
@@ -23,13 +23,13 @@ def restart(node_id: int, delays: str) -> None:
 
 
 def create(name: str, replicas: list[int], through: int = 1) -> None:
-    answer = routes.ask(through, "CreateTopics", 5, {"timeoutMs": 10000, "topics": [
+    response = routes.ask(through, "CreateTopics", 5, {"timeoutMs": 10000, "topics": [
         {"name": name, "numPartitions": -1, "replicationFactor": -1, "assignments": [{"partitionIndex": 0, "brokerIds": replicas}]}]})
-    assert answer["topics"][0]["errorCode"] == 0, answer
+    assert response["topics"][0]["errorCode"] == 0, response
 
 
 def seen_by(node_id: int, name: str) -> dict:
-    """Partition 0 in the first Metadata response that has it."""
+    """Returns partition 0 from the first Metadata response that has it."""
     return eventually(lambda: routes.ask(node_id, "Metadata", 9, {
         "topics": [{"name": name}], "allowAutoTopicCreation": False})["topics"][0]["partitions"])[0]
 
@@ -67,15 +67,15 @@ def every_broker_knows_a_topic_that_the_command_has_changed() -> None:
 
 
 def a_deposed_leader_does_not_acknowledge() -> None:
-    """Broker 2 appends, sleeps, and hears meanwhile that broker 1 leads."""
+    """Broker 2 appends, sleeps, and learns meanwhile that broker 1 is the leader."""
     create("moving", [1, 2])
     seen_by(2, "moving")
     restart(2, "produce=6000")
     eventually(lambda: len(seen_by(1, "moving")["isrNodes"]) == 2)
     restart(1, "")
     eventually(lambda: all(len(p["isrNodes"]) == 2 and p["leaderId"] == 2 for p in (seen_by(1, "moving"), seen_by(2, "moving"))))
-    answers, client = [], cluster.brokers[2].client()
-    writer = threading.Thread(target=lambda: answers.append(client.produce("moving", batch([b"held"]))))
+    responses, client = [], cluster.brokers[2].client()
+    writer = threading.Thread(target=lambda: responses.append(client.produce("moving", batch([b"held"]))))
     writer.start()
     segment = os.path.join(cluster.brokers[2].dir, "moving-0", "%020d.log" % 0)
 
@@ -86,13 +86,13 @@ def a_deposed_leader_does_not_acknowledge() -> None:
     routes.ask(1, "ElectLeaders", 2, {"electionType": PREFERRED, "timeoutMs": 10000,
                                       "topicPartitions": [{"topic": "moving", "partitions": [0]}]})
     writer.join()
-    assert answers[0][0] == NOT_LEADER, answers
+    assert responses[0][0] == NOT_LEADER, responses
 
 
 with Cluster() as cluster:
     routes = Routes(cluster)
-    cluster.add(1, ALONE).start()
-    cluster.add(2, ALONE)
+    cluster.add(1, ONE_REPLICA).start()
+    cluster.add(2, ONE_REPLICA)
     restart(2, "image=70")
     run(a_new_topic_has_a_leader_from_the_start, a_transaction_in_a_new_topic_gets_its_marker,
         every_broker_knows_a_topic_that_the_command_has_changed, a_deposed_leader_does_not_acknowledge)

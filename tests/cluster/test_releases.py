@@ -1,14 +1,15 @@
 #!/usr/bin/env python3
-"""Brokers join a controller of each supported Kafka release, formatted as clusters.md says, and refuse the others at once.
+"""Brokers join a controller of each supported Kafka release, formatted as clusters.md says, and refuse unsupported ones at once.
 
 Arguments choose among the cases, such as 4.4.0 or 3.8.1. Maven fetches each release on first use."""
 import contextlib
 import os
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
 
-from nodes import CLUSTER_ID, HERE, Broker, eventually, kafka_answers
+from nodes import CLUSTER_ID, HERE, Broker, eventually, kafka_responds
 from install import CACHE, QUICK_JVM, installed, need
 from kafka import START_SECONDS, free_ports
 from messages import ask
@@ -55,7 +56,7 @@ def running(case: str, release: str, flags: list[str], settings: str = "") -> It
                        check=True, timeout=START_SECONDS, **quiet)
         process = subprocess.Popen(controller.java("kafka.Kafka", config), **quiet)
     try:
-        wait_for(lambda: kafka_answers(controller.port), "the controller in " + folder, START_SECONDS)
+        wait_for(lambda: kafka_responds(controller.port), "the controller in " + folder, START_SECONDS)
         yield controller
     finally:
         process.kill()
@@ -95,7 +96,7 @@ def is_joined(release: str) -> None:
             first.start()
             eventually(lambda: len(partition(second)["isrNodes"]) == 2, 60)
             for broker in brokers.values():
-                assert "does not serve" not in broker.text(), broker.text()
+                assert not re.search("does not (serve|support)", broker.text()), broker.text()
         finally:
             for broker in brokers.values():
                 if broker.process:

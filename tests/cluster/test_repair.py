@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Replicas repair damaged batches from each other and never lose the records behind the damage.  Tiered topics are refused."""
+"""Replicas repair damaged batches from each other and never lose the records after the damage.  Tiered topics are refused."""
 import glob
 import os
 import struct
@@ -37,7 +37,7 @@ def first_segment(node: int, topic: str) -> str:
 
 
 def positions(data: bytes) -> list[int]:
-    """Where each batch begins, and the last one ends: an active segment may go on with zeros."""
+    """Returns where each batch begins and where the last one ends. An active segment may continue with zeros."""
     found = [0]
     while length := struct.unpack_from(">i", data + bytes(12), found[-1] + 8)[0]:
         found.append(found[-1] + 12 + length)
@@ -137,7 +137,7 @@ def a_kill_before_the_repair_truncates_nothing() -> None:
     assert everything("killed") == VALUES
 
 
-def compaction_goes_on_after_a_repair() -> None:
+def compaction_continues_after_a_repair() -> None:
     filled("compacted", [2, 3], {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.01", "segment.bytes": "1048576"})
     damage(3, "compacted", 5, VALUE)
     for _ in range(25):
@@ -184,5 +184,5 @@ with cluster:
     routes = Routes(cluster)
     run(a_follower_repairs_itself_after_a_read, a_new_follower_waits_for_its_leaders_repair,
         replicas_damaged_in_different_places_repair_each_other, damage_without_a_good_copy_costs_no_other_record,
-        a_kill_before_the_repair_truncates_nothing, compaction_goes_on_after_a_repair,
+        a_kill_before_the_repair_truncates_nothing, compaction_continues_after_a_repair,
         a_coordinator_loads_the_repaired_offsets, a_tiered_topic_gets_no_log, apache_kafka_supplies_the_batches)

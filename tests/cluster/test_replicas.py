@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Replicas as operators move them and consumers read them: racks, reassignments with a throttle, elections."""
+"""Fetching from the closest replica, throttled reassignments, and preferred leader elections."""
 import json
 import os
 import struct
@@ -14,7 +14,7 @@ CONSUMER = -1
 
 
 def fetch_near(client: Client, topic: str, offset: int, rack: str) -> tuple[int, int, bytes]:
-    """(error, the replica to read from instead or -1, records)"""
+    """Returns the error code, the preferred read replica or -1, and the records."""
     part = struct.pack(">iiqqi", 0, -1, offset, -1, 1 << 20)
     r = client.call(1, 11, struct.pack(">iiiibii", CONSUMER, 100, 1, 1 << 20, 0, 0, -1) +
                     array([string(topic) + array([part])]) + array([]) + string(rack))
@@ -36,7 +36,7 @@ def leader_of(topic: str, partition: int = 0) -> int:
 
 
 def every_partition_of_a_large_topic_is_followed() -> None:
-    """Brokers make the later ones after others have heard of the topic."""
+    """A broker creates the later partitions in steps, after other brokers have already seen the topic."""
     assert cluster.brokers[1].client().create_topic("many", 300, [("min.insync.replicas", "2")], 2)[0] == 0
     for partition in 0, 299:
         eventually(lambda partition=partition: any(
@@ -78,7 +78,7 @@ def a_partition_moves_under_a_throttle() -> None:
     assert read[1] == 8, read[:2]
 
 
-def leads_go_back_to_the_preferred() -> None:
+def leadership_returns_to_the_preferred_replica() -> None:
     client = cluster.brokers[2].client()
     assert client.create_topic("prefers", 3, (), 3)[0] == 0
     preferred = [eventually(lambda i=i: leader_of("prefers", i)) for i in range(3)]
@@ -92,5 +92,5 @@ def leads_go_back_to_the_preferred() -> None:
 with Cluster() as cluster:
     for node_id in (1, 2, 3):
         cluster.add(node_id, ["broker.rack=rack%d" % node_id, SELECTOR]).start()
-    run(consumers_read_in_their_own_rack, a_partition_moves_under_a_throttle, leads_go_back_to_the_preferred,
+    run(consumers_read_in_their_own_rack, a_partition_moves_under_a_throttle, leadership_returns_to_the_preferred_replica,
         every_partition_of_a_large_topic_is_followed)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Who may fence a broker, and what a broker does when the controllers have lost their metadata."""
+"""Which process may fence a broker, and what a broker does when the controllers have lost their metadata."""
 import glob
 import os
 import shutil
@@ -45,7 +45,7 @@ def a_replaced_lock_file_proves_nothing() -> None:
 
 
 def records_survive_controllers_that_lost_their_metadata() -> None:
-    """The way back is the one in broker/docs/clusters.md."""
+    """Follows the recovery procedure of broker/docs/clusters.md."""
     routes.create_topic("orders", 1, 2)
     eventually(lambda: routes.to(routes.leader("orders", 0)).produce("orders", batch([b"before"]))[0] == 0)
     one.stop()
@@ -57,18 +57,18 @@ def records_survive_controllers_that_lost_their_metadata() -> None:
     two.start().stop()
     assert "partition orders-0 was renamed to orders-0." in two.text() and " partition.strays " in two.text()
 
-    alone = Broker("alone", ["penstock.http.listener="]).start()
-    assert alone.client().create_topic("orders")[0] == 0
-    alone.stop()
-    (stray,), folder = glob.glob(os.path.join(two.dir, "orders-0.*-stray")), os.path.join(alone.dir, "orders-0")
+    standalone = Broker("standalone", ["penstock.http.listener="]).start()
+    assert standalone.client().create_topic("orders")[0] == 0
+    standalone.stop()
+    (stray,), folder = glob.glob(os.path.join(two.dir, "orders-0.*-stray")), os.path.join(standalone.dir, "orders-0")
     shutil.rmtree(folder)
     shutil.copytree(stray, folder, ignore=shutil.ignore_patterns("partition.metadata"))
     try:
-        client = alone.start().client()
+        client = standalone.start().client()
         assert client.produce("orders", batch([b"after"]))[0] == 0
         assert client.read_all("orders") == [b"before", b"later epoch", b"after"]
     finally:
-        alone.stop()
+        standalone.stop()
 
 
 with Cluster() as cluster:

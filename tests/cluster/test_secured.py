@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Controllers and brokers, ours and Apache's, that encrypt and log in among themselves, with an authorizer.
+"""Controllers, a Penstock broker and an Apache Kafka broker use TLS and SASL between nodes, with an authorizer.
 
-Everybody has the same settings, as in broker/docs/clusters.md."""
+All nodes have the same settings, as in broker/docs/clusters.md."""
 import os
 import socket
 import subprocess
@@ -55,7 +55,7 @@ def add_apache(node_id: int) -> Node:
 
 
 def admin(*command: str) -> str:
-    """Our command line as the administrator, by the listener that encrypts."""
+    """Runs the penstock command as the administrator, over the SASL_SSL listener."""
     settings = ["bootstrap.servers=127.0.0.1:%d" % ours.inner_port, "security.protocol=SASL_SSL", "sasl.mechanism=PLAIN",
                 "sasl.username=admin", "sasl.password=of admin", "ssl.ca.location=%s/ca.pem" % FOLDER]
     done = subprocess.run([PROGRAM, *command, *(part for setting in settings for part in ("-X", setting))], timeout=60,
@@ -65,7 +65,7 @@ def admin(*command: str) -> str:
 
 
 def in_sync() -> int:
-    """How many partitions have both replicas in sync."""
+    """Returns how many partitions have both replicas in sync."""
     return sum(len(line.split("isr ")[1].split(",")) == 2 for line in admin("topics", "describe", "shared").splitlines() if "isr " in line)
 
 
@@ -80,7 +80,7 @@ def nodes_replicate_to_each_other() -> None:
     eventually(lambda: in_sync() == 2)
 
 
-def controllers_know_who_asks() -> None:
+def controllers_see_the_forwarded_principal() -> None:
     client = ours.client()
     assert client.create_topic("of-nobody")[0] == TOPIC_AUTHORIZATION_FAILED
     admin("acls", "allow", "ANONYMOUS", "create", "topic", "of-nobody")
@@ -89,10 +89,10 @@ def controllers_know_who_asks() -> None:
 
 subprocess.run([PROGRAM, "certs", FOLDER, "--host", "127.0.0.1", "-q"], check=True)
 nodes.COMMON += "\n".join(SECURITY) + "\n"
-nodes.kafka_answers = takes_connections
+nodes.kafka_responds = takes_connections
 with Cluster() as cluster:
     ours = cluster.add(1, SECURITY)
     ours.settings.append(listeners([ours.fixed_port, ours.inner_port]))
     ours.start()
     add_apache(2)
-    penstock.run(nodes_replicate_to_each_other, controllers_know_who_asks)
+    penstock.run(nodes_replicate_to_each_other, controllers_see_the_forwarded_principal)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What operators look at says the same everywhere: console, metrics, `penstock cluster status` and Apache's kafka-topics."""
+"""The console, the metrics, `penstock cluster status` and Apache Kafka's kafka-topics all show the same cluster state."""
 import json
 import os
 import re
@@ -19,11 +19,11 @@ Partition = tuple[str, int]
 
 
 class Node(nodes.Broker, HttpBroker):
-    """One of ours that operators can ask."""
+    """A Penstock broker with an HTTP listener."""
 
 
 def folders() -> list[str]:
-    """Of the broker that goes missing."""
+    """Returns the log directories of the broker that the tests take down."""
     return [os.path.join(cluster.folder, name) for name in ("disk-a", "disk-b")]
 
 
@@ -84,33 +84,33 @@ def all_is_well() -> None:
         assert [(one["id"], one["state"], one["rack"]) for one in found["brokers"]] == [(i, "online", "rack%d" % i) for i in (1, 2, 3)]
         assert sum(one["leads"] for one in found["brokers"]) == 14 and sum(one["replicas"] for one in found["brokers"]) == 30
         assert not found["alone"] and [one["state"] for one in broker.get("/cluster/controllers")["controllers"]] == ["active"]
-    assert summed('replicas{role="leader"}') == 14 and summed("at_min_isr_partitions") == 8, "those of strict and of single"
+    assert summed('replicas{role="leader"}') == 14 and summed("at_min_isr_partitions") == 8, "the partitions of strict and of single"
 
 
-def a_missing_broker_is_seen_alike() -> None:
+def all_views_show_a_missing_broker() -> None:
     cluster.brokers[MISSING].kill()
-    # those that nobody leads have nobody in sync either
-    homeless = eventually(lambda: listed_by_apache("--unavailable-partitions"))
+    # leaderless partitions have an empty ISR, so they are under-replicated too
+    leaderless = eventually(lambda: listed_by_apache("--unavailable-partitions"))
     lost = listed_by_apache("--under-replicated-partitions")
-    assert {topic for topic, _ in homeless} == {"single"} and homeless < lost and len(lost - homeless) == 8, (homeless, lost)
+    assert {topic for topic, _ in leaderless} == {"single"} and leaderless < lost and len(lost - leaderless) == 8, (leaderless, lost)
     expected = {(topic, i): "no_leader" if topic == "single" else "under_replicated" if topic == "orders" else "under_min_insync"
                 for topic, i in lost}
     for broker in living():
         eventually(lambda broker=broker: problems(broker) == expected == listed_by_cli(broker))
         found = broker.get("/cluster")
-        assert (found["under_replicated"], found["no_leader"]) == (len(lost), len(homeless)), found
+        assert (found["under_replicated"], found["no_leader"]) == (len(lost), len(leaderless)), found
         assert found["brokers"][MISSING - 1]["state"] == "fenced"
-        assert scrape(broker)["penstock_leaderless_partitions"] == len(homeless)
+        assert scrape(broker)["penstock_leaderless_partitions"] == len(leaderless)
         assert scrape(broker)['penstock_brokers{state="fenced"}'] == 1
     assert summed("under_replicated_partitions") == 8 and summed("under_min_isr_partitions") == 2
     assert summed('health_problems{check="under_min_insync"}') == 2, "each is counted by its leader"
     for broker in living():
-        assert [scrape(broker)['penstock_health_problems{check="%s"}' % check] for check in ("broker_down", "no_leader")] == [1, len(homeless)]
+        assert [scrape(broker)['penstock_health_problems{check="%s"}' % check] for check in ("broker_down", "no_leader")] == [1, len(leaderless)]
         assert broker.get("/overview")["health"][0]["level"] == "bad"
     assert summed("isr_shrinks_total") > 0
 
 
-def leaders_know_how_far_it_is_behind() -> None:
+def leaders_report_the_lag_of_the_missing_broker() -> None:
     leader = cluster.brokers[1]
     place, one = next((place, one) for place, one in listed_by_page(leader).items() if place[0] == "orders" and one["leader"] == 1)
     assert leader.client().produce("orders", batch([b"v"] * 10), place[1])[0] == 0
@@ -123,7 +123,7 @@ def leaders_know_how_far_it_is_behind() -> None:
     assert partition["leader"] == 1 and sorted(partition["isr"]) == sorted({1, 2, 3} - {MISSING}), partition
 
 
-def its_return_is_seen_too() -> None:
+def all_views_show_its_return() -> None:
     cluster.brokers[MISSING].start()
     eventually(lambda: all(listed_by_page(broker) == {} == listed_by_cli(broker) for broker in living()), 60)
     assert listed_by_apache("--under-replicated-partitions") == set()
@@ -132,10 +132,10 @@ def its_return_is_seen_too() -> None:
     eventually(lambda: summed("replica_lag_max_records") == 0)
 
 
-def a_move_is_seen_while_it_lasts() -> None:
+def all_views_show_a_reassignment_in_progress() -> None:
     assert cluster.brokers[1].client().create_topic("moves", 1, (), 1)[0] == 0
     before = eventually(lambda: cluster.brokers[1].get("/topics/moves/partitions")["partitions"][0]["leader"])
-    for _ in range(30):  # more than one fetch: the throttle does not hold a follower that has caught up
+    for _ in range(30):  # more than one fetch: the throttle does not apply to a follower that has caught up
         assert eventually(lambda: cluster.brokers[before].client().produce("moves", batch([b"x" * 100000]))[0] == 0)
     to = before % 3 + 1
     plan = os.path.join(cluster.folder, "plan.json")
@@ -157,7 +157,7 @@ def a_move_is_seen_while_it_lasts() -> None:
     eventually(lambda: all(listed_by_page(broker) == {} for broker in living()), 60)
 
 
-def silent_controllers_are_told_and_hold_up_nothing() -> None:
+def unresponsive_controllers_are_reported_and_block_nothing() -> None:
     broker = cluster.brokers[1]
     (controller,) = cluster.controllers
     controller.signal(signal.SIGSTOP)
@@ -207,6 +207,6 @@ if __name__ == "__main__":
             cluster.brokers[node_id] = Node(cluster, node_id, settings)
             cluster.brokers[node_id].start()
         run(all_is_well, a_change_by_http_is_visible_with_its_response,
-            a_missing_broker_is_seen_alike, leaders_know_how_far_it_is_behind, its_return_is_seen_too,
-            a_move_is_seen_while_it_lasts, silent_controllers_are_told_and_hold_up_nothing,
+            all_views_show_a_missing_broker, leaders_report_the_lag_of_the_missing_broker, all_views_show_its_return,
+            all_views_show_a_reassignment_in_progress, unresponsive_controllers_are_reported_and_block_nothing,
             a_failed_directory_is_named_as_the_reason)

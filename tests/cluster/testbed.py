@@ -22,7 +22,7 @@ WRITING_BROKER = 1  # appends with pwritev; the others copy into mapped files
 SETTINGS = ["offsets.topic.replication.factor=3", "transaction.state.log.replication.factor=3", "auto.create.topics.enable=false",
             "replica.lag.time.max.ms=3000", "replica.fetch.backoff.ms=200", "initial.broker.registration.timeout.ms=600000"]
 RARE_DELAYS = "coordinator=1-20@5,marker=1-20@5,shard-load=0-50,image=1-10@10"  # during all faults
-CLOCKS = {1: "+30m", 2: "-30m"}  # beyond an hour the client is refused: message.timestamp.after.max.ms
+CLOCKS = {1: "+30m", 2: "-30m"}  # beyond an hour, records are rejected: message.timestamp.after.max.ms
 PLAIN = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="secret" user_node="secret";'
 SCRAM = 'org.apache.kafka.common.security.scram.ScramLoginModule required username="node" password="secret";'
 SANITIZER_REPORT = re.compile(r"^.*(?:(?:WARNING|ERROR): \w+Sanitizer|: runtime error: ).*$", re.M)
@@ -73,7 +73,7 @@ class Daemon(nodes.Broker):
             self.process = subprocess.Popen(self.command(self.port), stdout=out, stderr=out, stdin=subprocess.DEVNULL, env=self.environment)
 
     def has_logged(self, event: str) -> bool:
-        """Whether the current process has."""
+        """Returns whether the current process has logged the event."""
         with open(self.log, "rb") as f:
             f.seek(self.log_start)
             return b" %s " % event.encode() in f.read()
@@ -111,7 +111,7 @@ class Testbed:
             self.cluster.add_apache(3, SETTINGS)
 
     def make_certificates(self) -> list[str]:
-        """Returns the settings of all nodes. Kafka's controllers log in to each other with PLAIN, so their listener has it."""
+        """Returns the settings of all nodes. Kafka's controllers authenticate to each other with PLAIN, so their listener has it."""
         folder = os.path.join(penstock.TMP, "tls")
         subprocess.run([os.path.join(penstock.BUILD, "penstock"), "certs", folder, "--host", "127.0.0.1", "-q"], check=True)
         return ["ssl.keystore.type=PEM", "ssl.keystore.location=%s/broker.pem" % folder,
@@ -141,7 +141,7 @@ class Testbed:
     # ---- waiting ----
 
     def watch(self) -> None:
-        """Raises what has gone wrong in the background."""
+        """Raises a Violation if a broker has exited or a worker has found a fault."""
         for daemon in self.daemons.values():
             if daemon.expected and not daemon.is_alive():
                 raise Violation("broker %d has ended by itself with status %d: %s" % (
@@ -151,7 +151,7 @@ class Testbed:
                 raise Violation("%s: %s" % (worker.name, worker.fault))
 
     def wait(self, check: Callable[[], object], what: str, seconds: float | None = None) -> object:
-        """Until check() returns something true; assertions and connection errors in it mean "not yet"."""
+        """Waits until check() returns something true; assertions and connection errors in it mean "not yet"."""
         def watched() -> object:
             self.watch()
             return check()
@@ -162,7 +162,7 @@ class Testbed:
             raise Violation("waited %d s for %s" % (seconds, str(error).replace("AssertionError", ""))) from None
 
     def wait_for_progress(self, workers: Iterable, when: str, excused: Callable[[], bool] = lambda: False) -> None:
-        """Until each worker has completed an operation that it began after this call, or until excused() is true."""
+        """Waits until each worker has completed an operation that it began after this call, or until excused() is true."""
         goals = {worker: worker.successes + 2 for worker in workers}
 
         def advanced() -> bool:
@@ -182,13 +182,13 @@ class Testbed:
             return [str(violation)]
 
     def partitions(self, node_id: int | None = None) -> dict[tuple[str, int], dict]:
-        """The metadata of all partitions, as this broker or any has it."""
+        """Returns the metadata of all partitions, from this broker or from any."""
         request = "Metadata", 9, {"topics": None}
         response = self.routes.ask(node_id, *request) if node_id else self.routes.ask_any(*request)
         return {(topic["name"], part["partitionIndex"]): part for topic in response["topics"] for part in topic["partitions"]}
 
     def wait_until_in_sync(self) -> None:
-        """Every broker has to say so: the metadata of a single one may be stale."""
+        """Checks every broker, because the metadata of a single one may be stale."""
         def in_sync() -> bool:
             for node_id in BROKERS:
                 behind = ["%s-%d has leader %d, ISR %s, offline %s" % (*key, part["leaderId"], part["isrNodes"], part["offlineReplicas"])
@@ -223,7 +223,7 @@ class Testbed:
         return self.daemons.get(node_id) or self.cluster.apache[node_id]
 
     def start(self, *node_ids: int, seconds: float | None = None) -> None:
-        """Starts the brokers together and waits until ours are ready."""
+        """Starts the brokers together and waits until the Penstock brokers are ready."""
         for node_id in node_ids:
             if node_id in self.daemons:
                 self.daemons[node_id].launch()

@@ -59,7 +59,7 @@ class Trial:
         self.bed.wait_until_in_sync()
 
     def schedule(self) -> Iterator[str]:
-        """Every fault once, in an order that the seed decides, and so again until the time is over."""
+        """Yields every fault once, in an order that the seed decides, and repeats that until the time is over."""
         names, end = self.options.faults or self.faults.available(), time.monotonic() + self.options.seconds
         while True:
             for name in self.faults.random.sample(names, len(names)):

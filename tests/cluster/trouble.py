@@ -1,7 +1,7 @@
 """The faults. Each one breaks something, demands the progress that Kafka's protocol still promises, and undoes the damage.
 
 Only one broker at a time loses data, and only while the other two are running or have stopped cleanly. With three replicas and
-min.insync.replicas=2 that is the most that the protocol survives: after a crash of all, the last leader is elected whatever it has."""
+min.insync.replicas=2 that is the most that the protocol survives: after a crash of all, the last leader is elected whatever it has lost."""
 import collections
 import contextlib
 import random
@@ -64,7 +64,7 @@ class Faults:
         return self.random.sample(BROKERS, len(BROKERS))
 
     def victim(self, node_id: int | None = None) -> Daemon:
-        """One of our brokers, which is often made the leader of everything first."""
+        """Chooses a Penstock broker, and often makes it the leader of all partitions first."""
         node_id = node_id or self.random.choice(sorted(self.bed.daemons))
         if self.choose(True, False):
             self.bed.make_leader(node_id)
@@ -112,7 +112,7 @@ class Faults:
 
     @contextlib.contextmanager
     def delayed(self, delays: str) -> Iterator[None]:
-        """Runs our brokers with these delay points (tests/faults/delays.c). They are read at the start, so the brokers restart."""
+        """Runs the Penstock brokers with these delay points (tests/faults/delays.c). They are read at the start, so the brokers restart."""
         def restart_with(text: str) -> None:
             for node_id, daemon in self.bed.daemons.items():
                 daemon.environment["PENSTOCK_DELAYS"] = "seed=%d,%s" % (self.random.randrange(1 << 32), text)
@@ -205,7 +205,7 @@ class Faults:
 
     @fault()
     def kill_controller(self) -> None:
-        """The active controller, if it can be found."""
+        """Kills the active controller, or a random one if it cannot be found."""
         index = self.random.randrange(len(self.bed.cluster.controllers))
         with contextlib.suppress(Exception):
             index = range(3001, 3001 + len(self.bed.cluster.controllers)).index(self.bed.routes.ask_any("DescribeQuorum", 0, {"topics": [
@@ -299,7 +299,7 @@ class Faults:
         node_id = victim.node_id
         stops = self.choose([*others(node_id), node_id], self.shuffled()) if outage else [node_id]
         starts = self.choose([node_id, *others(node_id)], self.shuffled()) if outage else [node_id]
-        # A topic that is created while the victim runs alone has no other replica in its ISR: that would be the loss of all copies.
+        # A topic that is created while the victim is the only running broker has no other replica in its ISR: that would be the loss of all copies.
         suspended = [worker for worker in self.bed.workers if outage and isinstance(worker, NewTopics)]
         for worker in suspended:
             self.bed.wait(lambda: worker.busy.acquire(timeout=1), "the end of a transaction in a new topic")
@@ -327,7 +327,7 @@ class Faults:
 
     def lose_tails(self, cleanly: bool, outage: bool) -> None:
         victim, zeros = self.victim(), self.choose(True, False)
-        say("the segments of broker %d %s" % (victim.node_id, "end in zeros" if zeros else "are cut short"))
+        say("the segments of broker %d %s" % (victim.node_id, "end in zeros" if zeros else "are truncated"))
         self.come_back(victim, cleanly, outage, lambda: disks.lose_tails(victim.disks, zeros))
 
     @fault()
@@ -344,7 +344,7 @@ class Faults:
 
     @fault()
     def damaged_batch(self) -> None:
-        """Bytes change in the middle of a log, where no start looks. Once the batch is read, the replica has to repair itself."""
+        """Bytes change in the middle of a log, which startup does not verify. Once the batch is read, the replica has to repair itself."""
         victim, offsets = self.victim(), {}
         self.come_back(victim, True, False, lambda: offsets.update(disks.garble_batches(victim.disks, "plain")))
         self.bed.wait_until_in_sync()
