@@ -1,4 +1,4 @@
-/* ApiVersions: the dispatch table, told to clients. */
+/* ApiVersions: reports the dispatch table to clients. */
 #include "broker/api/dispatch.h"
 #include "broker/api/sasl.h"
 #include "broker/request/call.h"
@@ -26,7 +26,7 @@ static bool is_software_name(struct str name)
     return true;
 }
 
-/* False: in this cluster nobody serves it. */
+/* Returns false if no version of the API can be served in this cluster. */
 static bool fill_version_range(const struct call *call, const struct api_row *row,
                                struct api_versions_response_api_version *ret)
 {
@@ -74,6 +74,6 @@ void api_handle_api_versions(struct call *call)
 
 void api_answer_unsupported_api_versions(struct call *call)
 {
-    call->version = 0; /* the one form everybody reads (KIP-511) */
+    call->version = 0; /* the only version that every client can parse (KIP-511) */
     respond_versions(call, KAFKA_UNSUPPORTED_VERSION, dispatch_find(API_API_VERSIONS), 1);
 }

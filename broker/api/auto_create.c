@@ -9,7 +9,7 @@
 
 #include "msg/create_topics.h"
 
-#define CREATION_TIMEOUT_MS 1000 /* clients ask again */
+#define CREATION_TIMEOUT_MS 1000 /* clients retry */
 #define CREATION_VERSION    7
 
 struct creation_wish {
@@ -36,7 +36,7 @@ static void wished_topics_created(struct forwarding *forwarding, int16_t error, 
     wish->done(forwarding->call, wish->errors);
 }
 
-/* What the options do not say the controllers decide. */
+/* Returns -1 if the option is not set, which leaves the choice to the controller. */
 static int32_t chosen_number(const struct broker_options *options, const char *key, int64_t value)
 {
     return options_is_set(options, options_find(key)) ? (int32_t)value : -1;
@@ -57,7 +57,7 @@ void wished_topics_create(struct call *call, const struct metadata_new_topic *to
     wish->request.timeout_ms = CREATION_TIMEOUT_MS;
     wish->request.topics = wanted;
     for (unsigned i = 0; i < count; i++) {
-        if (metadata_name_is_internal(topics[i].name)) /* its coordinator makes it as it needs it */
+        if (metadata_name_is_internal(topics[i].name)) /* its coordinator creates it on demand */
             continue;
         wanted[wish->request.topics_count++] = (struct create_topics_request_creatable_topic){
             .name = topics[i].name,

@@ -1,14 +1,13 @@
-/* Topics that clients wish for by asking for them: where there are controllers, these make them in the
- * client's name. */
+/* Topic auto-creation in a cluster: the controller creates the topics on the client's behalf. */
 #ifndef PENSTOCK_BROKER_API_AUTO_CREATE_H
 #define PENSTOCK_BROKER_API_AUTO_CREATE_H
 
 #include "broker/metadata/metadata.h"
 #include "broker/request/call.h"
 
-/* Of the topics the names count.  done(call, errors) is called when the controller has answered, or has not
- * within a second; the metadata here may hold the topics a moment later, so clients have to ask again.  Any
- * thread. */
+/* Uses only the names in `topics`. Calls done(call, errors) when the controller has responded, or after
+ * one second without a response. The topics may reach this broker's metadata a moment later, so clients
+ * have to retry. Thread: any. */
 void wished_topics_create(struct call *call, const struct metadata_new_topic *topics, unsigned count,
                           void (*done)(struct call *call, const int16_t *errors), const int16_t *errors);
 

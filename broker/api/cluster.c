@@ -1,4 +1,4 @@
-/* DescribeCluster, and the features ApiVersions tells. */
+/* DescribeCluster, and the features that ApiVersions reports. */
 #include "broker/request/handlers.h"
 #include "broker/request/lookup.h"
 #include "protocol/error_codes.h"
@@ -9,7 +9,7 @@
 #define ENDPOINT_BROKERS     1
 #define ENDPOINT_CONTROLLERS 2
 
-/* Versions below 4 cannot take a feature whose lowest level is 0 (KAFKA-17011). */
+/* ApiVersions before version 4 cannot carry a feature whose minimum level is 0 (KAFKA-17011). */
 #define VERSION_OF_LEVEL_0   4
 
 static const struct {
@@ -20,13 +20,14 @@ static const struct {
     {"metadata.version", METADATA_VERSION_MIN, METADATA_VERSION_MAX},
     {"group.version", 0, METADATA_GROUP_VERSION},
     {"transaction.version", 0, METADATA_TRANSACTION_VERSION},
-    {"eligible.leader.replicas.version", 0, 1}, /* from here on only with controllers, who decide them */
+    /* this feature and the next exist only in a cluster, where the controllers set them */
+    {"eligible.leader.replicas.version", 0, 1},
     {"kraft.version", 0, 1},
 };
 #define FEATURES_ALONE 3
 
-/* Levels are advertised only for what is served; others belong to a log Kafka has written.  A broker alone
- * has the consumer protocol whatever the log says. */
+/* Levels are advertised only for supported features; a metadata log that Kafka wrote may contain others. A
+ * standalone broker supports the consumer protocol regardless of what the log says. */
 static int16_t find_feature_level(const struct call *call, const struct metadata_image *image,
                                   struct str name)
 {
@@ -100,7 +101,7 @@ void api_handle_describe_cluster(struct call *call)
         if ((broker->fenced && !request->include_fenced_brokers) || endpoint == NULL)
             continue;
         if (broker->id == controller)
-            response.controller_id = controller; /* else it is not to be reached by the caller's listener */
+            response.controller_id = controller; /* stays -1 if the client's listener cannot reach it */
         to = &response.brokers[response.brokers_count++];
         to->is_fenced = broker->fenced;
         to->broker_id = broker->id;

@@ -1,4 +1,4 @@
-/* DescribeTopicPartitions: topics page by page, in the order of their names. */
+/* DescribeTopicPartitions: topics page by page, sorted by name. */
 #include "broker/request/call_access.h"
 #include "broker/request/handlers.h"
 #include "broker/request/lookup.h"
@@ -102,7 +102,7 @@ static bool add_page_topic(struct page *page, struct str name)
     return from + count >= topic->partition_count || stop_at(page, to->name, from + count);
 }
 
-/* The names to describe, ascending; *ret in the arena. */
+/* Returns the names to describe in *ret, sorted and allocated in the arena. */
 static bool wanted_names(struct page *page, struct str **ret, size_t *ret_count)
 {
     const struct describe_topic_partitions_request *request = page->call->request;
@@ -133,7 +133,7 @@ static bool wanted_names(struct page *page, struct str **ret, size_t *ret_count)
     return *ret != NULL;
 }
 
-/* A cursor must come from an answer to the same question. */
+/* A cursor must come from a response to a request for the same topics. */
 static bool is_cursor_sound(const struct describe_topic_partitions_request *request)
 {
     const struct describe_topic_partitions_request_cursor *cursor = request->cursor;

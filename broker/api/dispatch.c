@@ -19,10 +19,10 @@
 
 #define NOTED_BYTES_MAX 256u
 
-/* A range starts where Kafka 3.9's does, except for Fetch, whose old versions need old message formats, and
- * for the requests that only brokers sent in old versions.  It ends at the last version whose features are
- * served. Produce starts at 0 although 0 to 2 are refused, because old librdkafka turns compression off
- * otherwise (KAFKA-18659). */
+/* A version range starts where Kafka 3.9's does, except for Fetch, whose old versions need old message
+ * formats, and for requests whose old versions only brokers sent. It ends at the last version whose
+ * features are supported. Produce starts at 0 although versions 0 to 2 are rejected, because old
+ * librdkafka otherwise turns compression off (KAFKA-18659). */
 static const struct api_row rows[] = {
     {API_PRODUCE, 0, 12, API_ON_LOOP, API_IN_PLACE | API_OVERLAP, ACL_WRITE, ACL_TOPIC, api_handle_produce},
     {API_FETCH, 4, 18, API_ON_LOOP, 0, ACL_READ, ACL_TOPIC, api_handle_fetch},
@@ -164,14 +164,14 @@ struct session *session_new_inside(struct api_env *env, struct principal *princi
     return session;
 }
 
-/* Made on first use.  NULL: its connection cannot be served. */
+/* Creates the session on first use. Returns NULL if the connection cannot be served. */
 static struct session *session_of(struct conn *conn)
 {
     const struct listener_context *context = conn_listener_data(conn);
     struct session *session = conn_data(conn);
 
     if (session != NULL) {
-        session->conn = conn; /* one from inside does not know it before */
+        session->conn = conn; /* an internal session is created before its connection */
         return session;
     }
     session = calloc(1, sizeof *session);
@@ -204,7 +204,7 @@ static enum frame_verdict refuse_frame(struct conn *conn, const char *why, int a
     return FRAME_CLOSE;
 }
 
-/* The row of Produce advertises more than its schema has. */
+/* The Produce row advertises older versions than its schema has. */
 static int16_t oldest_served_version(const struct api_row *row)
 {
     int16_t oldest = message_version_min(api_find(row->key)->request);
@@ -212,7 +212,8 @@ static int16_t oldest_served_version(const struct api_row *row)
     return oldest > row->version_min ? oldest : row->version_min;
 }
 
-/* The client sees only a closed connection and reconnects at once: it gets one line a minute. */
+/* The client sees only a closed connection and reconnects at once, so this logs at most one line a minute
+ * per client. */
 static enum frame_verdict refuse_version(const struct session *session, const struct api_row *row,
                                          const struct request_header *header)
 {
@@ -233,7 +234,8 @@ static enum frame_verdict refuse_version(const struct session *session, const st
     return FRAME_CLOSE;
 }
 
-/* Copies the frame, which the call may read later, into the arena; reader and header go on in the copy. */
+/* Copies the frame into the arena, because the call may read it later, and points `reader` and `header` at
+ * the copy. */
 static bool keep_frame(struct call *call, struct str frame, struct wire_reader *reader,
                        struct request_header *header)
 {
@@ -249,8 +251,8 @@ static bool keep_frame(struct call *call, struct str frame, struct wire_reader *
     return true;
 }
 
-/* Decodes the body; false: malformed, the call is gone.  Bytes after it are ignored, as Kafka does:
- * librdkafka sends some after a Metadata request for all topics. */
+/* Decodes the body. If it is malformed, discards the call and returns false. Trailing bytes are ignored,
+ * as in Kafka: librdkafka sends some after a Metadata request for all topics. */
 static bool decode_body(struct call *call, struct wire_reader *reader)
 {
     const struct api *api = api_find(call->row->key);
@@ -264,7 +266,7 @@ static bool decode_body(struct call *call, struct wire_reader *reader)
     return true;
 }
 
-/* A permission on the cluster is needed by the whole request, so it is asked for here. */
+/* A cluster permission applies to the whole request, so it is checked here and not in the handler. */
 static int16_t authorize_row(const struct call *call)
 {
     return call->row->resource == ACL_CLUSTER

@@ -1,7 +1,7 @@
-/* Topic settings that Kafka 3 accepted and Kafka 4 refuses.
+/* Topic settings that Kafka 3 accepted and Kafka 4 rejects.
  *
- * MirrorMaker copies a topic's settings.  If one is refused, its producer creates the topic with the
- * defaults, and a compacted topic silently gets a retention of seven days.  So the broker rewrites such
+ * MirrorMaker copies a topic's settings. If one is rejected, its producer creates the topic with the
+ * defaults, and a compacted topic silently gets a retention of seven days. So the broker rewrites such
  * requests before it serves or forwards them. */
 #ifndef PENSTOCK_BROKER_API_KAFKA3_CONFIGS_H
 #define PENSTOCK_BROKER_API_KAFKA3_CONFIGS_H

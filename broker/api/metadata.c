@@ -1,4 +1,5 @@
-/* Metadata: brokers, topics, leaders; creates what is missing where that is asked for and allowed. */
+/* Metadata: brokers, topics and leaders. Auto-creates missing topics if the request and the configuration
+ * allow it. */
 #include "broker/api/auto_create.h"
 #include "broker/options/options.h"
 #include "broker/request/call_access.h"
@@ -12,12 +13,12 @@
 
 #include <stdlib.h>
 
-#define VERSION_OF_LISTENERS 6 /* clients before know no LISTENER_NOT_FOUND */
+#define VERSION_OF_LISTENERS 6 /* older clients do not know LISTENER_NOT_FOUND */
 
 typedef struct metadata_response_topic response_topic;
 typedef struct metadata_response_partition response_partition;
 
-/* What the answer is made from. */
+/* The inputs from which the response is built. */
 struct view {
     struct call *call;
     const struct metadata_image *image;
@@ -37,13 +38,13 @@ static bool is_offline(struct call *call, const struct metadata_topic *topic, in
     bool offline;
 
     if (call_partition_by_id(call, ACL_NOTHING, &topic->id, index, &partition) != KAFKA_NONE)
-        return false; /* its log is still being made */
+        return false; /* its log is still being created */
     offline = partition_status(partition) == PST_OFFLINE;
     partition_unref(partition);
     return offline;
 }
 
-/* Why there is no leader for the caller. */
+/* Returns the error for a partition whose leader the client cannot reach. */
 static int16_t no_leader_error(const struct view *view, int32_t leader)
 {
     return view->call->version >= VERSION_OF_LISTENERS && metadata_broker_find(view->image, leader) != NULL
@@ -51,7 +52,7 @@ static int16_t no_leader_error(const struct view *view, int32_t leader)
                : KAFKA_LEADER_NOT_AVAILABLE;
 }
 
-/* Leaves out brokers that are not to be reached.  False: out of memory. */
+/* Removes unreachable brokers from the list. Returns false if memory runs out. */
 static bool keep_live(const struct view *view, int32_t **ids, int32_t *count)
 {
     int32_t *live = arena_array(view->call->arena, (size_t)*count, sizeof *live);
@@ -66,7 +67,8 @@ static bool keep_live(const struct view *view, int32_t **ids, int32_t *count)
     return live != NULL;
 }
 
-/* Clients of version 0 fail over replicas that are not among the brokers, unless they are warned. */
+/* Version 0 clients fail on a replica that is not in the broker list, so such replicas are removed and the
+ * partition gets REPLICA_NOT_AVAILABLE. */
 static bool warn_of_missing_replicas(const struct view *view, response_partition *ret)
 {
     int32_t replicas = ret->replica_nodes_count, in_sync = ret->isr_nodes_count;
@@ -178,7 +180,7 @@ static int16_t find_wanted(const struct call *call, const struct metadata_image 
     return call_topic(call, image, ACL_DESCRIBE, want->name, ret);
 }
 
-/* Topics by their id where there is one, else by their name. */
+/* Finds duplicates, comparing topics by id if they have one and by name otherwise. */
 static struct repeated *find_repeated(struct call *call)
 {
     const struct metadata_request *request = call->request;
@@ -191,7 +193,7 @@ static struct repeated *find_repeated(struct call *call)
     return keys == NULL ? NULL : repeated_find(call->arena, keys, (uint32_t)request->topics_count);
 }
 
-/* Why a topic is not there, or not for the caller. */
+/* Fills the entry of a topic that does not exist or that the principal may not describe. */
 static void fill_missing(struct call *call, const struct metadata_request_topic *want, int16_t error,
                          response_topic *to)
 {
@@ -213,7 +215,7 @@ static void fill_missing(struct call *call, const struct metadata_request_topic 
         to->topic_authorized_operations = call_operations(call, ACL_TOPIC, to->name);
 }
 
-/* `errors`: what came of creating those that were missing; NULL: nobody tried. */
+/* `errors` holds the result of auto-creation for each topic, and is NULL if none was attempted. */
 static bool fill_wanted_topics(const struct view *view, const int16_t *errors,
                                struct metadata_response *response)
 {
@@ -244,7 +246,7 @@ static bool fill_wanted_topics(const struct view *view, const int16_t *errors,
     return true;
 }
 
-/* Versions 10 and 11 have the field of the id, but no use for it. */
+/* Versions 10 and 11 have the topic id field, but do not support it. */
 static bool names_ids_too_early(const struct call *call)
 {
     const struct metadata_request *request = call->request;
@@ -300,14 +302,14 @@ fail:
     call_fail(call, "a metadata answer needs more memory than a request may take");
 }
 
-/* Topics that are created because they were asked for, if the caller may create them: all, or these. */
+/* The topics that a request auto-creates. The principal needs CREATE on the cluster or on each topic. */
 struct missing {
     struct metadata_intent intent;
     struct call *call;
     struct metadata_new_topic *topics;
     int32_t *wanted; /* their indexes in the request */
     unsigned count;
-    int16_t *errors; /* of all topics of the request */
+    int16_t *errors; /* one for each topic of the request */
 };
 
 static void answer_created_topics(struct metadata_intent *intent)
@@ -323,7 +325,8 @@ static void answer_created_topics(struct metadata_intent *intent)
             change_log_first_use(missing->call, missing->topics[k].name);
         }
     }
-    throttle_mutate(&missing->call->throttle, created, false); /* never refuses */
+    /* counts against the quota, but never rejects */
+    throttle_mutate(&missing->call->throttle, created, false);
     respond_metadata(missing->call, missing->errors);
 }
 

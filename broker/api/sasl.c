@@ -12,27 +12,27 @@
 
 #include <stdlib.h>
 
-#define ANSWER_BYTES_MAX     (2u << 20)         /* a refusal repeats what the client has sent */
-#define FOREVER_MS           (INT64_MAX / 2000) /* as in the options */
+#define ANSWER_BYTES_MAX     (2u << 20)         /* an error message may quote what the client sent */
+#define FOREVER_MS           (INT64_MAX / 2000) /* the same bound as in the options */
 #define NAME_BYTES_MAX       (64u << 10)
-#define LOGIN_AGAIN_AFTER_US 1000000 /* a session may be renewed once a second */
+#define LOGIN_AGAIN_AFTER_US 1000000 /* a client may re-authenticate once a second */
 
 enum login_state {
-    LOGIN_AT_START,     /* ApiVersions or SaslHandshake */
-    LOGIN_AT_HANDSHAKE, /* SaslHandshake */
-    LOGIN_AT_TOKENS,    /* SaslAuthenticate */
+    LOGIN_AT_START,     /* expects ApiVersions or SaslHandshake */
+    LOGIN_AT_HANDSHAKE, /* expects SaslHandshake */
+    LOGIN_AT_TOKENS,    /* expects SaslAuthenticate */
     LOGIN_AT_BARE_TOKENS,
-    LOGIN_AT_FOREIGN_TOKENS, /* a session cannot go on by another mechanism: the next frame ends it */
+    LOGIN_AT_FOREIGN_TOKENS, /* re-authentication with another mechanism: the next frame ends the session */
     LOGIN_IS_DONE,
 };
 
 struct login {
     enum login_state state;
     const struct listener_logins *rules;
-    const struct login_mechanism *mechanism; /* the last one that was chosen */
-    struct sasl_exchange *exchange;          /* NULL: none is under way */
-    int64_t ends_us;                         /* then the client has to log in again; 0: never */
-    int64_t renewed_us;                      /* it has begun to do so; 0: not yet */
+    const struct login_mechanism *mechanism; /* the most recently chosen */
+    struct sasl_exchange *exchange;          /* NULL if none is in progress */
+    int64_t ends_us;                         /* when the client must re-authenticate; 0: never */
+    int64_t renewed_us;                      /* when the last re-authentication began; 0: none yet */
 };
 
 static bool is_renewal(const struct login *login)
@@ -45,7 +45,7 @@ static int64_t now_us(const struct session *session)
     return clock_monotonic_us(session->env->clock);
 }
 
-/* ---- who a session is ---- */
+/* ---- the session's principal ---- */
 
 static bool set_principal(struct session *session, struct str name)
 {
@@ -58,7 +58,7 @@ static bool set_principal(struct session *session, struct str name)
     return true;
 }
 
-/* Without SASL a client is the subject of its certificate, if it has shown one. */
+/* Without SASL, the principal comes from the subject of the client's certificate, if there is one. */
 static bool be_certified(struct session *session, struct str subject)
 {
     enum pst_status status;
@@ -85,7 +85,7 @@ bool login_begin(struct session *session)
     session->open = !rules->needed;
     if (!rules->needed && subject != NULL)
         return be_certified(session, str_of(subject));
-    if (!rules->needed) /* ACLs and the audit log name hosts */
+    if (!rules->needed) /* a principal of its own, because ACLs and the audit log need the host */
         return set_principal(session, principal_anonymous.name);
     session->login = calloc(1, sizeof *session->login);
     if (session->login == NULL)
@@ -108,7 +108,7 @@ void login_free(struct login *login)
     free(login);
 }
 
-/* ---- what may come when ---- */
+/* ---- which requests each state allows ---- */
 
 enum login_verdict login_judge(struct session *session, int16_t api_key)
 {
@@ -168,14 +168,15 @@ void login_refuse(struct session *session, struct str why)
 
 /* ---- tokens ---- */
 
-/* A name that the mechanism has confirmed may still be refused: false, and `answer` says why. */
+/* Checks a user name that the mechanism has verified. If the name is rejected, returns false and writes
+ * the reason to the buffer. */
 static bool may_be(const struct session *session, struct str user, struct buf *answer)
 {
     struct str known = session->principal->name;
 
     if (login_may_be_called(user) && (!is_renewal(session->login) || str_equal(user, known)))
         return true;
-    buf_reset(answer); /* what the mechanism had to say is for the user alone */
+    buf_reset(answer); /* the mechanism's final message is only for an accepted user */
     if (!login_may_be_called(user))
         buf_append_text(answer, "Authentication failed: a user cannot be called *");
     else
@@ -184,7 +185,8 @@ static bool may_be(const struct session *session, struct str user, struct buf *a
     return false;
 }
 
-/* Until the session ends, or what the client has shown does.  Returns how long that is; 0: for ever. */
+/* Starts the session's lifetime, which ends at the configured maximum or when the credentials expire,
+ * whichever is first. Returns the lifetime in milliseconds, or 0 if it is unlimited. */
 static int64_t begin_lifetime(struct session *session, const struct sasl_step *step)
 {
     struct login *login = session->login;
@@ -197,7 +199,8 @@ static int64_t begin_lifetime(struct session *session, const struct sasl_step *s
     return lifetime_ms >= FOREVER_MS ? 0 : lifetime_ms;
 }
 
-/* One token of the client's.  With SASL_REFUSED the answer is the reason, and the refusal is logged. */
+/* Processes one token from the client. With SASL_REFUSED, the buffer holds the error message and the
+ * failure is logged. */
 static enum sasl_outcome take_login_token(struct session *session, struct str token, struct buf *answer,
                                           int64_t *ret_lifetime_ms)
 {
@@ -218,7 +221,7 @@ static enum sasl_outcome take_login_token(struct session *session, struct str to
         session->open = true;
         conn_set_frame_max(session->conn, 0);
     }
-    if (outcome == SASL_REFUSED && answer->length == 0) /* Kafka's text, which says nothing to strangers */
+    if (outcome == SASL_REFUSED && answer->length == 0) /* Kafka's text, which reveals nothing */
         buf_printf(answer,
                    "Authentication failed during %s due to invalid credentials with SASL mechanism %s",
                    is_renewal(login) ? "re-authentication" : "authentication", login->mechanism->sasl->name);
@@ -252,7 +255,7 @@ enum frame_verdict login_take_token(struct session *session, struct str token)
 
 /* ---- requests ---- */
 
-/* Of a client whose session ends some day; it was served until now. */
+/* Returns true if an authenticated client may re-authenticate now. Only sessions that expire can do so. */
 static bool may_renew(const struct session *session)
 {
     const struct login *login = session->login;

@@ -11,12 +11,12 @@
 
 #include <stdlib.h>
 
-/* A request may make the broker hold this much decoded structure beside its frame; a Fetch of 100,000
- * partitions decodes to about 10 MB. */
+/* The most memory that a decoded request may take in addition to its frame. A Fetch of 100,000 partitions
+ * decodes to about 10 MB. */
 #define DECODED_BYTES_MAX (64u << 20)
 #define LARGE_FRAME_BYTES (256u << 10)
-/* An answer may take an eighth of the memory, within these bounds; file slices do not count.  Settings of
- * 100,000 topics are 300 MB. */
+/* A response may take an eighth of the memory, within these bounds; file slices do not count. The configs
+ * of 100,000 topics take 300 MB. */
 #define ANSWER_BYTES_LOW  (256u << 20)
 #define ANSWER_BYTES_HIGH (1u << 30)
 
@@ -189,13 +189,13 @@ static void note_time(const struct call *call)
                    clock_monotonic_us(call->env->clock) - call->begun_us);
 }
 
-/* Loop thread: the answer is encoded, hand it to the connection. */
+/* Hands the encoded response to the connection. Loop thread. */
 static void call_finish(struct call *call)
 {
     struct session *session = call->session;
     struct conn *conn;
 
-    if (session == NULL) { /* the peer went away meanwhile */
+    if (session == NULL) { /* the client has disconnected meanwhile */
         call_discard(call);
         return;
     }
@@ -209,7 +209,7 @@ static void call_finish(struct call *call)
     }
     if (call->slot != NULL)
         conn_slot_send(call->slot, &call->bytes, call->slices, call->slice_count);
-    call->slice_count = 0; /* taken over */
+    call->slice_count = 0; /* the connection owns the slices now */
     note_time(call);
     mute_if_throttled(call, conn);
     call_discard(call);
@@ -230,7 +230,7 @@ static void call_return(struct call *call)
     loop_post(call->loop, &call->mail);
 }
 
-/* Notes where in the encoded answer the records of a slice belong. */
+/* Records the position in the encoded response at which a slice's records belong. */
 static void place_slice(void *arg, size_t position, const struct wire_records *records)
 {
     struct response_slice *slice = records->external;
@@ -295,8 +295,8 @@ void call_end_silently(struct call *call)
     call_discard(call);
 }
 
-/* False: the response has no place for the error.  That of Fetch has one, but after it client and broker
- * would differ in what their fetch session holds. */
+/* Returns false if the response has no top-level error code. Fetch has one, but using it would leave
+ * client and broker disagreeing about the contents of their fetch session. */
 static bool encode_error(struct call *call, int16_t error)
 {
     const struct message_schema *schema = api_find(call->row->key)->response;
@@ -378,7 +378,7 @@ void call_run(struct call *call)
     }
 }
 
-/* ---- partitions on their way to another log directory ---- */
+/* ---- partitions that are moving to another log directory ---- */
 
 static void stop_awaiting(struct mail *mail)
 {
@@ -390,7 +390,7 @@ static void stop_awaiting(struct mail *mail)
     call_work(call, call->offloaded);
 }
 
-/* Thread: control, or the loop if the partition had arrived before the call began to wait. */
+/* Runs on the control thread, or on the loop if the move had finished before the call began to wait. */
 static void arrived(struct partition_waiter *waiter)
 {
     struct call *call = CONTAINER_OF(waiter, struct call, arrival);

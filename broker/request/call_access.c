@@ -61,7 +61,8 @@ int32_t call_operations(const struct call *call, enum acl_resource resource, str
     return authorized_operations(call->env->authorizer, call->principal, resource, name);
 }
 
-/* Why a partition is not here.  Its topic, where there is one, is not for every caller to know. */
+/* Returns the error for a partition that this broker does not have. Authorization comes first, because not
+ * every principal may learn about the topic. */
 static int16_t find_elsewhere(const struct call *call, enum acl_operation operation,
                               const struct metadata_topic *topic, int32_t index)
 {

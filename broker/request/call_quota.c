@@ -1,11 +1,11 @@
-/* How much the caller may use up, and how it is slowed: the answer says for how long and leaves at once, then
- * the connection is not read. */
+/* Client quotas and throttling. The response carries the throttle time and is sent at once; the connection
+ * is then muted for that long. */
 #include "broker/request/session.h"
 #include "protocol/api.h"
 #include "protocol/message_error.h"
 
-/* What brokers ask each other is not, nor is what comes before a login: it would count for a user whom all
- * strangers share. */
+/* Inter-broker requests do not count against quotas. Nor do requests before authentication: they would
+ * count against one user that all unauthenticated clients share. */
 static bool is_counted(const struct call *call)
 {
     return call->row->operation != ACL_CLUSTER_ACTION && session_is_open(call->session);
@@ -52,7 +52,7 @@ const void *call_throttle(struct call *call, const void *response)
         return response;
     schema = api_find(call->row->key)->response;
     copy = arena_alloc(call->arena, message_struct_size(schema));
-    if (copy == NULL) /* slowed even if it cannot be told */
+    if (copy == NULL) /* the client is still throttled, but is not told */
         return response;
     memcpy(copy, response, message_struct_size(schema));
     message_set_throttle_time(schema, call->version, copy, left_ms);

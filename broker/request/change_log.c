@@ -25,11 +25,10 @@
 
 #include <stdio.h>
 
-#define LIST_BYTES_MAX                                                                                       \
-    (2 * AUDIT_TEXT_BYTES_MAX) /* more than is shown, so that a cut list ends with "..."                     \
-                                */
+/* Longer than an audit line shows, so that a truncated list ends with "...". */
+#define LIST_BYTES_MAX (2 * AUDIT_TEXT_BYTES_MAX)
 
-/* The items of a request that have succeeded.  Controllers list their results in any order. */
+/* The items of a request that succeeded, by key, because controllers list their results in any order. */
 struct successes {
     struct hashmap *keys;
     bool incomplete; /* out of memory */
@@ -212,7 +211,7 @@ static const char *resource_type_name(enum metadata_resource type)
                                                      : "client-metrics";
 }
 
-/* A broker setting that is unknown may be a secret, and a URL may contain a password before its "@". */
+/* An unknown broker setting may be a secret, and a URL may contain a password before its "@". */
 static bool is_sensitive_change(const struct call *call, enum metadata_resource type,
                                 const struct metadata_config_change *change)
 {
@@ -331,7 +330,7 @@ static struct str quota_part_text(const struct call *call, struct str type, stru
     return str_of(arena_printf(call->arena, "%.*s=%.*s", STR_FORMAT(type), STR_FORMAT(shown)));
 }
 
-/* "client-id=app user=alice", whichever part came first. */
+/* Returns "client-id=app user=alice", regardless of the order of the parts. */
 static struct str join_quota_parts(const struct call *call, struct str first, struct str second)
 {
     bool swap = str_compare(first, second) > 0;
@@ -341,7 +340,8 @@ static struct str join_quota_parts(const struct call *call, struct str first, st
     return str_of(arena_printf(call->arena, "%.*s %.*s", STR_FORMAT(left), STR_FORMAT(right)));
 }
 
-/* Requests and responses have their own struct for the parts.  A valid entity has one or two. */
+/* Macros, because requests and responses have different structs for the parts. A valid entity has one or
+ * two parts. */
 #define QUOTA_PART(call, entry, i)                                                                           \
     quota_part_text(call, (entry)->entity[i].entity_type, (entry)->entity[i].entity_name)
 #define QUOTA_ENTITY(call, entry)                                                                            \

@@ -2,7 +2,7 @@
 
 #include "protocol/error_codes.h"
 
-#define KEPT_BYTES_MAX (64u << 20) /* one group's part of an answer */
+#define KEPT_BYTES_MAX (64u << 20) /* limit for one group's part of a response */
 
 struct coordinator_call {
     struct shard_request request;
@@ -12,7 +12,7 @@ struct coordinator_call {
     api_handler done;
 };
 
-/* "/127.0.0.1", as Java prints an address. */
+/* Returns the client's address as Java prints it: "/127.0.0.1". */
 static struct str client_host(struct call *call)
 {
     const char *colon = strrchr(call->peer, ':');
@@ -107,7 +107,7 @@ void txn_call(struct call *call, struct str txn_id, shard_handler run, const voi
     if (error != KAFKA_NONE)
         refuse(call, error);
     else if (coordinator_partition_count(call->env->txns) == 0)
-        refuse(call, KAFKA_NOT_COORDINATOR); /* clients look for it, which makes its topic */
+        refuse(call, KAFKA_NOT_COORDINATOR); /* the client's FindCoordinator then creates the topic */
     else
         call_coordinator(call, call->env->txns, txn_id, run, body, call_prepare, refuse, done);
 }
@@ -119,9 +119,9 @@ int16_t call_first_error(const struct call *call, struct str id, int16_t error)
     return first != KAFKA_NONE ? first : error;
 }
 
-/* ---- several ---- */
+/* ---- several groups or transactional ids ---- */
 
-/* KAFKA_NONE: the shard has the request. */
+/* Returns KAFKA_NONE if the request was submitted to its shard. */
 static int16_t send_next(struct call_series *series)
 {
     const struct api_row *row = series->call->row;

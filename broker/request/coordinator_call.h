@@ -1,7 +1,6 @@
-/* Calls that the coordinators of groups and transactions answer: about one group or transactional id, or
- * several.
+/* Calls that the group or transaction coordinator serves, for one or several groups or transactional ids.
  *
- * Thread: begun on the call's loop, then handed from shard to shard. */
+ * Thread: a call starts on its loop and is then handed from shard to shard. */
 #ifndef PENSTOCK_BROKER_REQUEST_COORDINATOR_CALL_H
 #define PENSTOCK_BROKER_REQUEST_COORDINATOR_CALL_H
 
@@ -10,57 +9,60 @@
 
 typedef void (*shard_handler)(struct shard *shard, struct shard_request *request);
 
-/* Runs the handler on the shard of the group, with the call's request as body, if the caller may do to the
- * group what the call's row says.  The handler answers a response of the call's API; `refuse` answers for a
- * request that was refused with an error code. */
+/* Authorizes the row's operation on the group, then runs `run` on the group's shard with the call's
+ * request as the body. `run` responds with a response struct of the call's API. If the request fails with
+ * an error code instead, `refuse` sends the response. */
 void group_call(struct call *call, struct str group_id, shard_handler run,
                 void (*refuse)(struct call *call, int16_t error));
 
-/* The same with a body of the handler's own, a part of the request; `answered` makes the answer to the whole
- * of it from the shard's, which is valid during the call only, and ends with call_prepare. */
+/* Like group_call, but the body is a part of the request that the handler has selected. The callback after
+ * `body` builds the complete response from the shard's response, which is valid only during the callback,
+ * and finishes with call_prepare. */
 void group_call_in_part(struct call *call, struct str group_id, shard_handler run, const void *body,
                         void (*answered)(struct call *call, const void *response),
                         void (*refuse)(struct call *call, int16_t error));
 
-/* As group_call with the coordinator of transactions, and a body of the handler's own.  `done` answers
- * when the handler has succeeded without an answer of its own; NULL: the handler always answers. */
+/* Like group_call, for the transaction coordinator and with a body that the handler supplies. `done` sends
+ * the response once `run` has succeeded without producing one; it is NULL if `run` always produces one. */
 void txn_call(struct call *call, struct str txn_id, shard_handler run, const void *body,
               void (*refuse)(struct call *call, int16_t error), api_handler done);
 
-/* The error of a request that is refused for `error`: Kafka asks for the row's permission on the group or
- * transactional id first, group_call and txn_call after what the handler has asked for. */
+/* Returns the error code for a request that the handler rejects with `error`. Kafka checks the row's
+ * permission on the group or transactional id first, whereas group_call and txn_call check it after the
+ * handler's own checks. So a missing permission on `id` takes precedence here. */
 int16_t call_first_error(const struct call *call, struct str id, int16_t error);
 
-/* A call about several groups or transactional ids, or about all: one request after another, each to the
- * shard it concerns. */
+/* A call about several or all groups or transactional ids. It sends one request at a time, each to the
+ * shard concerned. */
 struct call_series {
     struct shard_request request;
     struct call *call;
     struct coordinator *coordinator;
     int32_t index; /* of the current request */
     int32_t count;
-    struct str id;     /* the group or transactional id the request is about; null: all of a partition */
+    struct str id;     /* the request's group or transactional id; null: all ids of `partition` */
     int32_t partition; /* of the coordinator's topic */
     const struct call_series_kind *kind;
-    void *response; /* the kind's */
+    void *response; /* passed through to the callbacks of `kind` */
 };
 
 struct call_series_kind {
-    /* Before each request: sets request.run and .body, and the id, or else the partition, it is about. */
+    /* Called before each request. Sets request.run, request.body, and either `id` or `partition`. */
     void (*prepare)(struct call_series *series);
-    /* The shard's answer; valid during the call only. */
+    /* Receives the shard's response, which is valid only during the callback. */
     void (*answered)(struct call_series *series, const void *response);
-    /* The request was refused with this error, perhaps because the caller may not do to the id what the
-     * call's row says. */
+    /* Called if the request failed, for example because the principal lacks the row's permission on the
+     * id. */
     void (*refused)(struct call_series *series, int16_t error);
-    /* After the last request: answers the call. */
+    /* Called after the last request; sends the call's response. */
     void (*end)(struct call_series *series);
 };
 
 void group_series_begin(struct call *call, const struct call_series_kind *kind, int32_t count,
                         void *response);
 void txn_series_begin(struct call *call, const struct call_series_kind *kind, int32_t count, void *response);
-/* A deep copy of a message in the call's arena, made by encoding and decoding it.  False: out of memory. */
+/* Makes a deep copy of a message in the call's arena by encoding and decoding it. Returns false if memory
+ * runs out. */
 bool call_series_keep(struct call_series *series, const struct message_schema *schema, int16_t version,
                       const void *message, void *ret);
 

@@ -1,4 +1,5 @@
-/* What the handlers work with; filled by broker.c, constant while loops run. */
+/* The broker's services as handlers see them. broker.c fills the struct, and it does not change while the
+ * loops run. */
 #ifndef PENSTOCK_BROKER_REQUEST_ENV_H
 #define PENSTOCK_BROKER_REQUEST_ENV_H
 
@@ -25,7 +26,8 @@ struct replica_moves;
 struct peers;
 struct txn_desk;
 
-/* Topics with many partitions, which are made bit by bit and in order.  Control thread. */
+/* Counts the creations of topics with many partitions, which run in steps and finish in order. Control
+ * thread. */
 struct making_progress {
     uint64_t begun;
     uint64_t ended;
@@ -33,29 +35,29 @@ struct making_progress {
 
 struct api_env {
     const struct clock *clock;
-    struct workers *control; /* one thread: changes of metadata and what follows from them, in order */
-    struct workers *workers; /* blocking work of requests and logs */
-    struct workers *syncers; /* what waits until a disk has written */
-    struct certificates *certificates; /* of the listeners that speak TLS */
+    struct workers *control;           /* one thread: applies metadata changes and their effects, in order */
+    struct workers *workers;           /* blocking work of requests and logs */
+    struct workers *syncers;           /* work that waits for a disk to sync */
+    struct certificates *certificates; /* of the TLS listeners */
     struct logins *logins;
     struct quotas *quotas;
-    const struct authorizer *authorizer; /* NULL: everybody may do everything */
+    const struct authorizer *authorizer; /* NULL: every request is allowed */
     struct registry *registry;
     struct log_manager *logs;
     struct replica_moves *moves;
     const struct making_progress *making;
     struct metadata *metadata;
-    struct peers *peers;                       /* NULL: this broker is alone */
-    struct broker_options *options;            /* in force */
-    const struct broker_options *file_options; /* what file and command line say; control thread */
+    struct peers *peers;                       /* NULL on a standalone broker */
+    struct broker_options *options;            /* the values in effect */
+    const struct broker_options *file_options; /* from the file and the command line; control thread */
     struct fetch_sessions *fetch_sessions;
     struct producer_ids *producer_ids;
     struct coordinator *groups;
     struct coordinator *txns;
     struct txn_desk *txn_desk;
-    struct copy_limits *copy_limits;             /* of replicas; NULL: this broker is alone */
-    const struct listener_addresses *advertised; /* by index of the listener */
-    struct api_loop **loops;                     /* per loop, by loop_index */
+    struct copy_limits *copy_limits;             /* replication throttles; NULL on a standalone broker */
+    const struct listener_addresses *advertised; /* indexed by listener */
+    struct api_loop **loops;                     /* indexed by loop_index */
     int32_t node_id;
     struct health *health;
 };

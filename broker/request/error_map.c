@@ -33,8 +33,8 @@ int16_t error_of_append(enum append_outcome outcome)
         return KAFKA_KAFKA_STORAGE_ERROR;
     case APPEND_MOVING:
     case APPEND_BLOCKS:
-        return KAFKA_NOT_LEADER_OR_FOLLOWER; /* clients try again at once */
-    case APPEND_NOMEM:                       /* nothing was written, and clients try again after this one */
+        return KAFKA_NOT_LEADER_OR_FOLLOWER; /* clients retry at once */
+    case APPEND_NOMEM:                       /* nothing was written, and clients retry this error */
         return KAFKA_NOT_ENOUGH_REPLICAS;
     }
     return KAFKA_UNKNOWN_SERVER_ERROR;

@@ -1,4 +1,5 @@
-/* Our outcomes in Kafka's error codes: the one place where the two meet. */
+/* Maps append outcomes and statuses, which several handlers share, to Kafka error codes. Handlers choose
+ * all other error codes themselves. */
 #ifndef PENSTOCK_BROKER_REQUEST_ERROR_MAP_H
 #define PENSTOCK_BROKER_REQUEST_ERROR_MAP_H
 

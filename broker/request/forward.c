@@ -14,10 +14,10 @@
 #include <arpa/inet.h>
 
 #define PRINCIPAL_VERSION 0
-#define PRINCIPAL_BYTES   100000 /* more than any name */
+#define PRINCIPAL_BYTES   100000 /* more than any principal name needs */
 #define FRAME_BYTES_MAX   (64u << 20)
 
-/* ---- who asks ---- */
+/* ---- the client's identity ---- */
 
 static void put_compact(struct buf *out, struct str text)
 {
@@ -25,17 +25,17 @@ static void put_compact(struct buf *out, struct str text)
     buf_append(out, text.at, text.length);
 }
 
-/* In the form of Kafka's DefaultKafkaPrincipalBuilder. */
+/* Serializes the principal as Kafka's DefaultKafkaPrincipalBuilder does. */
 static void put_principal(struct buf *out, const struct principal *principal)
 {
     buf_put_be16(out, PRINCIPAL_VERSION);
     put_compact(out, principal->type);
     put_compact(out, principal->name);
-    buf_put_u8(out, false); /* not by a delegation token */
+    buf_put_u8(out, false); /* not authenticated by a delegation token */
     buf_put_uvarint(out, 0);
 }
 
-/* 4 or 16 bytes; one of our own comes from this machine. */
+/* Returns the client's address as 4 or 16 bytes. An internal principal gets the loopback address. */
 static struct str find_address(struct arena *arena, const struct principal *principal)
 {
     struct in_addr local = {.s_addr = htonl(INADDR_LOOPBACK)};
@@ -44,7 +44,7 @@ static struct str find_address(struct arena *arena, const struct principal *prin
 
     if (address == NULL || host == NULL)
         return str_null();
-    host[strcspn(host, "%")] = '\0'; /* the scope is no part of the address */
+    host[strcspn(host, "%")] = '\0'; /* the IPv6 scope is not part of the address */
     if (inet_pton(AF_INET6, host, address) == 1)
         return str_of_bytes(address, sizeof *address);
     if (inet_pton(AF_INET, host, address) != 1)
@@ -52,7 +52,8 @@ static struct str find_address(struct arena *arena, const struct principal *prin
     return str_of_bytes(address, sizeof local);
 }
 
-/* Null: out of memory, or nothing was written. */
+/* Copies `from` into the arena and frees it. Returns a null string if memory runs out or writing to `from`
+ * had failed. */
 static struct str keep_bytes(struct arena *arena, struct buf *from)
 {
     uint8_t *copy = from->status == PST_OK ? arena_alloc(arena, from->length) : NULL;
@@ -80,9 +81,9 @@ static bool fill_envelope(struct forwarding *forwarding)
            !str_is_null(envelope->client_host_address);
 }
 
-/* ---- what comes back ---- */
+/* ---- the controller's response ---- */
 
-/* KAFKA_NONE, and *ret is the answer to the request inside. */
+/* On KAFKA_NONE, *ret is the response to the wrapped request. */
 static int16_t open_envelope(const struct forwarding *forwarding, const struct envelope_response *envelope,
                              void **ret)
 {
@@ -120,7 +121,7 @@ static void envelope_answered(struct peer_request *request, link_err_t error, co
         code = error == LINK_ERR_TIMED_OUT || error == LINK_ERR_TRANSPORT || error == LINK_ERR_CLOSED
                    ? KAFKA_REQUEST_TIMED_OUT
                    : KAFKA_UNKNOWN_SERVER_ERROR;
-    if (error != LINK_ERR_NONE) /* the controller may have made the change all the same */
+    if (error != LINK_ERR_NONE) /* the controller may still have made the change */
         LOG_WARN("api.forward.failed", "api=%s peer=%s user=\"%s\" reason=\"%s\"",
                  api_find(forwarding->api_key)->name, forwarding->call->peer,
                  audit_escape(forwarding->call->principal->name, &user), text);
@@ -162,7 +163,7 @@ void forward_request(struct forwarding *forwarding)
 
 void forward_close(struct call *call)
 {
-    call_respond_prepared(call); /* nothing is */
+    call_respond_prepared(call); /* no response is prepared, which closes the connection */
 }
 
 static void answer_forwarded(struct forwarding *forwarding, int16_t error, const void *response)
@@ -177,8 +178,8 @@ static void answer_forwarded(struct forwarding *forwarding, int16_t error, const
         refuse_request(call, error);
 }
 
-/* The controller would fill in its own defaults, and never sees this broker's.  A value of 1 is left to it,
- * because Kafka's sample files have that. */
+/* The controller does not see this broker's defaults and would apply its own. A default of 1 is left to
+ * the controller, because Kafka's sample configuration files set that value. */
 static void fill_topic_defaults(const struct broker_options *options,
                                 const struct create_topics_request *request)
 {
@@ -194,7 +195,8 @@ static void fill_topic_defaults(const struct broker_options *options,
     }
 }
 
-/* Kafka 4 has dropped the versions below these.  They add only fields whose defaults mean the same. */
+/* Kafka 4 has dropped the versions below these. The newer versions only add fields whose defaults keep the
+ * meaning. */
 static int16_t forwarded_version(int16_t api_key, int16_t version)
 {
     switch (api_key) {

@@ -1,7 +1,7 @@
-/* What only controllers can do: the request goes to the active one in its caller's name (Envelope), and its
- * answer is the caller's.
+/* Forwarding of requests that only the controller can serve. The request goes to the active controller in
+ * an Envelope that carries the client's principal, and the controller's response goes back to the client.
  *
- * Only with env->peers.  The controller asks what the caller may do; we do not. */
+ * Requires env->peers. The controller authorizes the request; this broker does not. */
 #ifndef PENSTOCK_BROKER_REQUEST_FORWARD_H
 #define PENSTOCK_BROKER_REQUEST_FORWARD_H
 
@@ -10,25 +10,29 @@
 
 #include "msg/envelope.h"
 
-/* Sends the client's request and returns the controller's response to the client.  CreateTopics gets this
- * broker's defaults first.  A version that Kafka 4 has dropped travels as the oldest one that it has kept. */
+/* Forwards the client's request and returns the controller's response to the client. CreateTopics gets
+ * this broker's defaults first. A version that Kafka 4 has dropped is re-encoded as the oldest version
+ * that Kafka 4 supports. */
 void forward_call(struct call *call);
 
-/* Narrows a row's range of versions to those that forward_call can get served.  *low > *high: none. */
+/* Narrows a row's version range to the versions that forward_call can get served. *low > *high means that
+ * there are none. */
 void forward_limit_versions(struct peers *peers, int16_t api_key, int16_t *low, int16_t *high);
 
-/* A request of our own making in the caller's name.  In the call's arena, as everything it points to. */
+/* A request that the broker builds and forwards on the client's behalf. The struct and everything it
+ * points to live in the call's arena. */
 struct forwarding {
     struct call *call;
     int16_t api_key;
     int16_t version;
     const void *body; /* a struct of the API's request schema */
     int64_t timeout_ms;
-    /* An automatic topic creation.  Its short timeout closes the connection, and whatever else was on that is
-     * sent a second time, so these have a connection of their own. */
+    /* Set for topic auto-creation, which uses a separate connection: its short timeout closes the
+     * connection, and any other request in flight there would be sent twice. */
     bool is_automatic;
-    /* Thread: the peers'.  KAFKA_NONE: `response` is a struct of the response schema, good during the call;
-     * else the controller could not be asked.  UNSUPPORTED_VERSION: forward_close is all that helps. */
+    /* Runs on the peers' thread. With KAFKA_NONE, `response` is a struct of the response schema, valid
+     * during the callback. Any other error means that forwarding failed. After UNSUPPORTED_VERSION, the
+     * only remedy is forward_close. */
     void (*answered)(struct forwarding *forwarding, int16_t error, const void *response);
 
     /* private */
@@ -38,9 +42,10 @@ struct forwarding {
 };
 
 void forward_request(struct forwarding *forwarding);
-/* Closes the caller's connection: he has to ask again for versions, as the controller is another one. */
+/* Closes the client's connection, so that the client negotiates versions again: the controller has
+ * changed. */
 void forward_close(struct call *call);
 
-#define FORWARD_TIMEOUT_MS 60000 /* as Kafka's brokers */
+#define FORWARD_TIMEOUT_MS 60000 /* the same as in Kafka */
 
 #endif

@@ -1,4 +1,4 @@
-/* Every request handler of the dispatch table.  Contract of all: see call.h. */
+/* The request handlers of the dispatch table. call.h describes their contract. */
 #ifndef PENSTOCK_BROKER_REQUEST_HANDLERS_H
 #define PENSTOCK_BROKER_REQUEST_HANDLERS_H
 
@@ -60,9 +60,9 @@ void api_handle_update_features(struct call *call);
 void api_handle_write_txn_markers(struct call *call);
 
 struct api_versions_response;
-/* Supported and finalized features, from the metadata image.  In the arena. */
+/* Fills in the supported and finalized features from the metadata image. Allocates in the call's arena. */
 void api_fill_features(struct call *call, struct api_versions_response *response);
-/* ApiVersions in a version we do not know: answered in version 0 with our range. */
+/* Responds to an ApiVersions request of an unknown version: in version 0, with the supported range. */
 void api_answer_unsupported_api_versions(struct call *call);
 
 #endif

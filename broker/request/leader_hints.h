@@ -1,7 +1,7 @@
-/* Where to go instead: answers that refuse a partition name its leader, so that clients need not ask for it
- * (KIP-951).
+/* Leader hints (KIP-951): a response that rejects a partition names its current leader, which saves the
+ * client a Metadata request.
  *
- * In the arena of the call.  Costs nothing until a leader is asked for. */
+ * Allocates in the call's arena, and costs nothing until the first leader is looked up. */
 #ifndef PENSTOCK_BROKER_REQUEST_LEADER_HINTS_H
 #define PENSTOCK_BROKER_REQUEST_LEADER_HINTS_H
 
@@ -9,20 +9,20 @@
 
 struct leader_node {
     int32_t id;
-    const struct metadata_endpoint *endpoint; /* on the caller's listener */
+    const struct metadata_endpoint *endpoint; /* on the client's listener */
     struct str rack;
 };
 
-/* Begins as { .call = call }. */
+/* Initialize as { .call = call }. */
 struct leader_hints {
     struct call *call;
     const struct metadata_image *image;
-    struct leader_node *nodes; /* each leader that was asked for, once: the answer's NodeEndpoints */
+    struct leader_node *nodes; /* each leader found, once: the response's NodeEndpoints */
     uint32_t count;
 };
 
-/* For a partition that is refused with NOT_LEADER_OR_FOLLOWER or FENCED_LEADER_EPOCH: its CurrentLeader, -1
- * and -1 where there is none. */
+/* Finds the CurrentLeader of a partition that is rejected with NOT_LEADER_OR_FOLLOWER or
+ * FENCED_LEADER_EPOCH. Both results are -1 if the partition is unknown; the id is -1 if it has no leader. */
 void leader_hints_find(struct leader_hints *hints, struct str topic, int32_t partition, int32_t *ret_id,
                        int32_t *ret_epoch);
 

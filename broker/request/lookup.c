@@ -54,7 +54,8 @@ bool reach_has(const struct reach *reach, int32_t broker_id)
     return false;
 }
 
-/* 0 and 1 are no ids: the broker has not said yet where the replica is.  2 is a directory that was lost. */
+/* The directory ids 0 and 1 are reserved: the broker has not yet reported where the replica is. The id 2
+ * stands for a lost directory. */
 static bool is_directory_online(const struct metadata_broker *broker, const struct uuid *directory)
 {
     static const struct uuid unassigned = {{[15] = 1}}, lost = {{[15] = 2}};

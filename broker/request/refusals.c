@@ -21,7 +21,7 @@
 
 #include <stdlib.h>
 
-/* Fills the response with `error` wherever it has a place for it.  False: out of memory. */
+/* Sets `error` in every error field of the response. Returns false if memory runs out. */
 typedef bool (*fill_refusal)(struct call *call, int16_t error, void *response);
 
 /* ---- topics and settings ---- */
@@ -44,7 +44,7 @@ static bool refuse_topic_creations(struct call *call, int16_t error, void *to)
     return response->topics != NULL;
 }
 
-/* Before version 6 it has names alone. */
+/* Before version 6 the request has only names. */
 static bool refuse_topic_deletions(struct call *call, int16_t error, void *to)
 {
     const struct delete_topics_request *request = call->request;
@@ -165,7 +165,7 @@ static bool refuse_reassignments(struct call *call, int16_t error, void *to)
     return response->responses != NULL;
 }
 
-/* Before version 3 it is an empty answer. */
+/* Before version 3 the result is an empty response without an error code. */
 static bool refuse_log_dirs(struct call *call, int16_t error, void *to)
 {
     struct describe_log_dirs_response *response = to;
@@ -235,7 +235,7 @@ static bool refuse_txn_offsets(struct call *call, int16_t error, void *to)
     return response->topics != NULL;
 }
 
-/* ---- permissions, quotas, credentials ---- */
+/* ---- ACLs, quotas, credentials ---- */
 
 static bool refuse_acl_creations(struct call *call, int16_t error, void *to)
 {
@@ -263,7 +263,7 @@ static bool refuse_acl_deletions(struct call *call, int16_t error, void *to)
     return response->filter_results != NULL;
 }
 
-/* Null entries, not an empty list. */
+/* The entries are null, not an empty list. */
 static bool refuse_quota_description(struct call *call, int16_t error, void *to)
 {
     struct describe_client_quotas_response *response = to;
@@ -298,7 +298,7 @@ static bool refuse_quotas(struct call *call, int16_t error, void *to)
     return response->entries != NULL;
 }
 
-/* As many results as users were named, without their names. */
+/* The response has one result per requested user, with an empty name. */
 static bool refuse_credential_description(struct call *call, int16_t error, void *to)
 {
     const struct describe_user_scram_credentials_request *request = call->request;
@@ -325,7 +325,7 @@ static int compare_users(const void *a, const void *b)
     return str_compare(left->user, right->user);
 }
 
-/* Every user once, in the order of their names. */
+/* The response lists each user once, sorted by name. */
 static bool refuse_credentials(struct call *call, int16_t error, void *to)
 {
     const struct alter_user_scram_credentials_request *request = call->request;

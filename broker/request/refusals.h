@@ -1,11 +1,11 @@
-/* Answers to requests that are refused as a whole. */
+/* Responses to requests that are rejected as a whole. */
 #ifndef PENSTOCK_BROKER_REQUEST_REFUSALS_H
 #define PENSTOCK_BROKER_REQUEST_REFUSALS_H
 
 #include "broker/request/call.h"
 
-/* As call_refuse, with the error also at each part of the answer where Kafka has it: some answers have no
- * other place for it. */
+/* Like call_refuse, but also sets the error on each item of the response where Kafka does. Some responses
+ * have no top-level error code. */
 void refuse_request(struct call *call, int16_t error);
 
 #endif

@@ -6,7 +6,7 @@
 #include <stdatomic.h>
 #include <string.h>
 
-#define ERRORS_MAX 192 /* error -1 is at 0; more than Kafka has */
+#define ERRORS_MAX 192 /* more than Kafka has; error -1 is at index 0 */
 #define WORD_BITS  64
 
 static _Atomic uint64_t counts[REQUEST_KEYS][ERRORS_MAX];

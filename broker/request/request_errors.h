@@ -1,6 +1,7 @@
-/* How many answers said which of Kafka's errors, by API.
+/* Counts responses by API and Kafka error code.
  *
- * An answer counts once for each error in it, however many partitions have that one.  Any thread. */
+ * A response counts once for each distinct error in it, however many partitions have that error. Thread:
+ * any. */
 #ifndef PENSTOCK_BROKER_REQUEST_REQUEST_ERRORS_H
 #define PENSTOCK_BROKER_REQUEST_REQUEST_ERRORS_H
 
@@ -9,18 +10,18 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define REQUEST_KEYS 96u /* of the APIs that are counted: more than there are */
+#define REQUEST_KEYS 96u /* upper bound of the API keys that are counted; more than Kafka has */
 
-/* Looks for the errors of an answer: a struct of this schema. */
+/* Counts the errors in `response`, a struct of this schema. */
 void request_errors_note(int16_t key, const struct message_schema *schema, int16_t version,
                          const void *response);
 
-/* Since the start; those of an API that is not served are 0. */
+/* Returns the count since the broker started; 0 for an API that is not served. */
 uint64_t request_errors_count(int16_t key, int16_t error);
-/* Over all APIs; `broker_alone`: without those of clients. */
+/* Returns the sum over all APIs. If the argument is true, errors that clients cause are left out. */
 uint64_t request_errors_total(bool broker_alone);
 
-/* Whether it says that something is wrong with the broker; the others are answers to what clients asked. */
+/* Returns true if the error indicates a problem in the broker, rather than in the client's request. */
 bool request_error_is_brokers(int16_t error);
 
 #endif

@@ -1,4 +1,4 @@
-/* What the API layer keeps per connection, and per loop.  Owner: the connection's loop. */
+/* The API layer's state per connection and per loop. Owner: the connection's loop. */
 #ifndef PENSTOCK_BROKER_REQUEST_SESSION_H
 #define PENSTOCK_BROKER_REQUEST_SESSION_H
 
@@ -12,60 +12,62 @@ struct session {
     struct api_env *env;
     struct conn *conn;
     struct list calls;                 /* in progress, oldest first */
-    struct principal *principal;       /* referenced */
-    struct quota_client *quota_client; /* as last looked up; NULL: not yet */
+    struct principal *principal;       /* the session holds a reference */
+    struct quota_client *quota_client; /* cached from the last lookup; NULL before the first */
     unsigned calls_open;
-    unsigned calls_exclusive; /* of rows without API_OVERLAP, or made so: at most 1 */
+    unsigned calls_exclusive; /* calls without API_OVERLAP, or after call_set_exclusive; at most 1 */
     uint16_t listener;
-    bool open;           /* requests are served: the client has logged in, or need not */
-    struct login *login; /* sasl.h; NULL: its listener asks for none */
-    /* what the client says of itself, for operators; null: nothing yet */
+    bool open;           /* requests are served: the client has authenticated, or does not need to */
+    struct login *login; /* see sasl.h; NULL if the listener does not use SASL */
+    /* what the client reports about itself, for operators; null until it has done so */
     struct str client_id;
     struct str software;
     struct str software_version;
 };
 
-/* Keeps a copy of the text, and of a long one its beginning. */
+/* Stores a copy of the string, truncated if it is long. */
 void session_note_text(struct str *kept, struct str text);
 
-/* For a connection of our own, on which this principal is served at once; its conn_data.  NULL: out of
- * memory. */
+/* Creates the session (the conn_data) of an internal connection, on which `principal` is served without
+ * authentication. Returns NULL if memory runs out. */
 struct session *session_new_inside(struct api_env *env, struct principal *principal);
-void session_free(struct session *session); /* one without calls; NULL is fine */
+void session_free(struct session *session); /* the session must have no calls; accepts NULL */
 
-/* Whether the client has logged in, where its listener asks for it. */
+/* Returns true if the client has authenticated, or if its listener does not require that. */
 bool session_is_open(const struct session *session);
 
 struct api_loop {
     struct loop *loop;
     struct list calls_free; /* pooled struct call */
     unsigned calls_free_count;
-    size_t answer_bytes_max;        /* of one answer, and of what it is made from */
-    struct list fetches_ready;      /* parked fetches woken in this turn (fetch.c) */
-    struct produce_round *produces; /* produce_round.c; NULL: none yet */
+    size_t answer_bytes_max;        /* limit for one response, and for the structs it is encoded from */
+    struct list fetches_ready;      /* parked fetches woken in this loop iteration (fetch.c) */
+    struct produce_round *produces; /* see produce_round.c; NULL until first used */
     struct durations times[REQUEST_KEYS];
 };
 
 struct api_loop *call_api_loop(const struct call *call);
 MUST_CHECK enum pst_status api_loop_new(struct loop *loop, struct api_loop **ret);
-/* After the loop has stopped. */
+/* Call it after the loop has stopped. */
 void api_loop_free(struct api_loop *api_loop);
-/* How long the requests of an API took since the start.  Any thread, until the loops are freed. */
+/* Returns the durations of an API's requests since the broker started. Any thread, until the loops are
+ * freed. */
 struct duration_sums api_loops_times(struct api_loop *const *loops, unsigned count, int16_t key);
 
-/* NULL: out of memory.  The call is in the session's list, without slot. */
+/* Creates a call in the session's list, without a response slot. Returns NULL if memory runs out. */
 struct call *call_new(struct session *session, const struct api_row *row);
-/* Says how long the call's frame is: the arena gets room for a copy, and a large copy counts as frame memory
- * until the call ends. */
+/* Records the length of the call's frame. The arena's budget grows by enough for a copy, and a large
+ * API_IN_PLACE frame counts as frame memory until the call ends. */
 void call_set_frame(struct call *call, size_t length);
-/* The request has been read: from now on the arena is for the answer, which grows with the cluster. */
+/* Called once the request is decoded. From then on the arena's budget is that of a response, whose size
+ * grows with the cluster. */
 void call_begin_answer(struct call *call);
 
 /* ---- quotas (call_quota.c) ---- */
 
-/* Finds what limits the caller; the request has been read.  Loop thread. */
+/* Looks up the client's quotas once the request is decoded. Loop thread. */
 void call_find_quotas(struct call *call);
-/* Runs handler(call); the time counts for the caller. */
+/* Runs handler(call) and charges the time to the client's request quota. */
 void call_work_counted(struct call *call, api_handler handler);
 
 static inline void call_work(struct call *call, api_handler handler)
@@ -76,17 +78,17 @@ static inline void call_work(struct call *call, api_handler handler)
         call_work_counted(call, handler);
 }
 
-/* Answers have been sent: that time counts, too.  Of struct conn_owner. */
+/* The on_sent callback of struct conn_owner: charges the time spent sending responses to the request
+ * quota. */
 void session_on_sent(struct conn *conn, int64_t taken_us);
-/* The response, or a copy that also says how long the client is throttled. */
+/* Returns `response`, or a copy with the throttle time set if the client is throttled. */
 const void *call_throttle(struct call *call, const void *response);
 
-/* The connection is gone: parked calls are cancelled, calls on other threads end without an answer once they
- * are back on their loop. */
+/* Called when the connection has closed. Parked calls are cancelled; calls on other threads end without a
+ * response once they are back on their loop. */
 void session_closed(struct session *session);
 
-/* The callbacks every listener of the broker is opened with; conn_listener_data is a struct listener_context.
- */
+/* The callbacks of every Kafka listener. conn_listener_data is a struct listener_context. */
 extern const struct conn_owner api_conn_owner;
 
 struct listener_context {

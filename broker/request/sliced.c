@@ -1,11 +1,13 @@
 #include "broker/request/sliced.h"
 
 #define FIRST_SIZE 16u
-#define LONG_US    200000 /* of one slice, for which others wait; much of a shorter one would be its commit */
+/* target time of a slice, which other requests wait for; a shorter slice would spend much of its time on
+ * the commit */
+#define LONG_US    200000
 
 static void serve_next(struct call *call);
 
-/* The answer says that all partitions are there; others are served while they are made. */
+/* Delays the response until all partitions exist. Other requests are served while they are created. */
 static void end_when_made(struct call *call)
 {
     struct sliced *sliced = call->state;

@@ -1,7 +1,7 @@
-/* A request that changes the metadata of many things, a slice of them at a time, so that the control thread
- * serves others in between.
+/* Serves a request that changes the metadata of many items one slice at a time, so that the control thread
+ * can serve other requests in between.
  *
- * Slices grow while they take little time: what one thing costs is only known once it was done. */
+ * Slices grow as long as they finish quickly, because the cost of an item is not known in advance. */
 #ifndef PENSTOCK_BROKER_REQUEST_SLICED_H
 #define PENSTOCK_BROKER_REQUEST_SLICED_H
 
@@ -9,14 +9,15 @@
 #include "broker/request/call.h"
 
 struct sliced { /* embedded by its owner, in the call's arena */
-    /* Sends `intent` with all things, to check what the request asks for as a whole.  NULL: no such check. */
+    /* Submits the metadata operation with all items, to validate the request as a whole. May be NULL. */
     void (*check)(struct call *call, struct sliced *sliced);
-    /* Sends `intent` with things [from, to).  False: there is nothing to send. */
+    /* Submits the metadata operation with the items [from, to). Returns false if there is nothing to
+     * submit. */
     bool (*change)(struct call *call, struct sliced *sliced, uint32_t from, uint32_t to);
-    /* They are changed, or have their errors: adds the results to the response.  False: out of memory, which
-     * fails the call. */
+    /* Called when those items have succeeded or failed; adds their results to the response. Returns false
+     * if memory runs out, which fails the call. */
     bool (*changed)(struct call *call, struct sliced *sliced, uint32_t from, uint32_t to);
-    void (*end)(struct call *call, struct sliced *sliced); /* all are served: responds */
+    void (*end)(struct call *call, struct sliced *sliced); /* after the last slice; sends the response */
     uint32_t count;
 
     struct metadata_intent intent;
@@ -27,8 +28,8 @@ struct sliced { /* embedded by its owner, in the call's arena */
     uint32_t to;
     uint32_t size;
     int64_t begun_us;
-    uint64_t begun;   /* large topics before this slice */
-    uint64_t awaited; /* that many must have ended before the answer */
+    uint64_t begun;   /* large topics whose creation began before this slice */
+    uint64_t awaited; /* the response waits until this many large topics are complete */
 };
 
 /* Thread: control. */

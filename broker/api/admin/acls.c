@@ -1,4 +1,4 @@
-/* DescribeAcls, CreateAcls, DeleteAcls.  Texts are Kafka's. */
+/* DescribeAcls, CreateAcls, DeleteAcls. The error messages are Kafka's. */
 #include "broker/metadata/acls.h"
 #include "broker/request/handlers.h"
 #include "broker/request/lookup.h"
@@ -11,8 +11,8 @@
 
 #include <stdlib.h>
 
-/* An entry, or a filter, with an element that is "unknown".  A number that no version knows is another thing.
- */
+/* Returns true if an element of the ACL or filter has the value UNKNOWN (0). Numbers that no version
+ * defines are a different case. */
 static bool has_unknown(const struct acl *acl)
 {
     return acl->resource == 0 || acl->pattern == 0 || acl->operation == 0 || acl->permission == 0;
@@ -20,7 +20,7 @@ static bool has_unknown(const struct acl *acl)
 
 static const char no_authorizer[] = "No Authorizer is configured.";
 
-/* Kafka cannot read such a request.  Thread: loop. */
+/* Closes the connection, as Kafka does because it cannot parse such a request. Thread: loop. */
 static void refuse_unknown(struct call *call)
 {
     struct conn *conn = call->session->conn;
@@ -33,7 +33,7 @@ static void refuse_unknown(struct call *call)
 
 struct found_acls {
     struct acl filter;
-    struct acl *acls; /* NULL: they are only counted */
+    struct acl *acls; /* NULL: only count the matches */
     size_t count;
 };
 
@@ -69,7 +69,7 @@ static int compare_acls(const void *a, const void *b)
     return order != 0 ? order : x->operation - y->operation;
 }
 
-/* Entries about the same resources stand together. */
+/* Groups the ACLs by resource pattern. They must be sorted. */
 static bool fill_resources(struct arena *arena, const struct found_acls *found,
                            struct describe_acls_response *response)
 {
@@ -181,7 +181,7 @@ static struct acl created_acl(const struct create_acls_request_acl_creation *cre
                         .host = creation->host};
 }
 
-/* Thread: control, or any without an authorizer. */
+/* Thread: control, or any if there is no authorizer. */
 static void create_acls(struct call *call)
 {
     const struct create_acls_request *request = call->request;
@@ -290,7 +290,7 @@ static struct acl deleting_filter(const struct delete_acls_request_filter *filte
                         .host = filter->host_filter};
 }
 
-/* Thread: control, or any without an authorizer. */
+/* Thread: control, or any if there is no authorizer. */
 static void delete_acls(struct call *call)
 {
     const struct delete_acls_request *request = call->request;

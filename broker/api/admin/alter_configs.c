@@ -15,8 +15,8 @@
 
 #define REASON_BYTES_MAX 4096
 
-/* What is wrong with the name: it must be this broker's or, for settings, that of all brokers.  NULL:
- * nothing. */
+/* Returns an error message, or NULL if the name is valid: this broker's id or, except for loggers, the
+ * empty name that stands for all brokers. */
 static const char *broker_name_fault(const struct call *call,
                                      const struct metadata_altered_resource *resource)
 {
@@ -34,7 +34,7 @@ static const char *broker_name_fault(const struct call *call,
                         call->env->node_id, STR_FORMAT(resource->name));
 }
 
-/* As Kafka does, a broker's settings are looked at before anybody asks who wants to change them. */
+/* Validates a broker's settings. As in Kafka, this happens before authorization. */
 static int16_t check_broker_values(const struct call *call, const struct metadata_altered_resource *resource,
                                    const char **ret_text)
 {
@@ -61,7 +61,7 @@ static int16_t check_broker_values(const struct call *call, const struct metadat
     return error;
 }
 
-/* Checks that do not need the metadata, for both requests.  False: out of memory. */
+/* Runs the checks that do not need the metadata, for both APIs. Returns false if memory runs out. */
 static bool check_resources(struct call *call, struct metadata_altered_resource *resources, size_t count)
 {
     struct str *keys = arena_array(call->arena, count, sizeof *keys);
@@ -88,7 +88,7 @@ static bool check_resources(struct call *call, struct metadata_altered_resource 
         resource->error = fault != NULL ? KAFKA_INVALID_REQUEST : KAFKA_NONE;
         if (fault == NULL && resource->type == METADATA_RESOURCE_BROKER)
             resource->error = check_broker_values(call, resource, &fault);
-        else if (fault == NULL && call->env->peers != NULL) /* controllers would take such changes */
+        else if (fault == NULL && call->env->peers != NULL) /* the controller would accept such changes */
             resource->error = metadata_changes_fault(resource, call->arena, &fault);
         if (resource->error == KAFKA_NONE &&
             (call->env->peers == NULL || resource->type == METADATA_RESOURCE_BROKER_LOGGER))
@@ -98,7 +98,7 @@ static bool check_resources(struct call *call, struct metadata_altered_resource 
     return true;
 }
 
-/* ---- the two requests: only this part knows their structs ---- */
+/* ---- the two APIs: only this section knows their structs ---- */
 
 static bool is_incremental(const struct call *call)
 {
@@ -112,13 +112,13 @@ struct alteration {
     struct metadata_altered_resource *resources;
     size_t count;
     bool validate_only;
-    void *results; /* of the response: allocated before anything is changed */
+    void *results; /* the response's results, allocated before anything is changed */
     struct forwarding forwarding;
 };
 
 typedef struct incremental_alter_configs_response_alter_configs_resource_response incremental_result;
 
-/* Fills resources[index] from the request.  False: out of memory. */
+/* Fills resources[index] from the request. Returns false if memory runs out. */
 static bool read_altered_resource(struct alteration *alteration, size_t index)
 {
     struct call *call = alteration->call;
@@ -155,7 +155,7 @@ static bool read_altered_resource(struct alteration *alteration, size_t index)
     return changes != NULL;
 }
 
-/* NULL: out of memory. */
+/* Returns NULL if memory runs out. */
 static struct alteration *read_alteration(struct call *call)
 {
     struct alteration *alteration = arena_alloc_zero(call->arena, sizeof *alteration);
@@ -219,8 +219,8 @@ static bool is_resource_settled(const struct metadata_altered_resource *resource
     return resource->done || resource->error != KAFKA_NONE;
 }
 
-/* Takes the settled resources out of call->request, which then goes to the controller.  Returns how many
- * remain. */
+/* Removes the resources that already have a result from call->request, which then goes to the controller.
+ * Returns how many remain. */
 static int32_t drop_settled(const struct alteration *alteration)
 {
     struct incremental_alter_configs_request *incremental = alteration->call->request;
@@ -274,7 +274,7 @@ static void read_controller_response(struct alteration *alteration, const void *
     }
 }
 
-/* Loggers are not part of the metadata: they are altered here, and the intent skips them. */
+/* Loggers are not part of the metadata. They are altered here, and the metadata operation skips them. */
 static void alter_loggers(struct alteration *alteration)
 {
     struct call *call = alteration->call;
@@ -294,9 +294,9 @@ static void alter_loggers(struct alteration *alteration)
     }
 }
 
-/* ---- serving either of them ---- */
+/* ---- serving either API ---- */
 
-/* A resource that the controller has not mentioned has failed. */
+/* A resource that is missing from the controller's response counts as failed. */
 static void alteration_forwarded(struct forwarding *forwarding, int16_t error, const void *response)
 {
     struct alteration *alteration = CONTAINER_OF(forwarding, struct alteration, forwarding);

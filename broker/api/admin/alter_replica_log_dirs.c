@@ -1,4 +1,5 @@
-/* AlterReplicaLogDirs: begins moves between log directories; DescribeLogDirs shows them.  Thread: control. */
+/* AlterReplicaLogDirs: starts moves between log directories, which DescribeLogDirs then shows. Thread:
+ * control. */
 #include "broker/partition/dir_moves.h"
 #include "broker/request/call_access.h"
 #include "broker/request/handlers.h"

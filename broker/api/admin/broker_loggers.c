@@ -5,7 +5,7 @@
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
-/* Kafka's names; FATAL keeps everything quiet, TRACE is the same as DEBUG here. */
+/* Kafka's level names. FATAL suppresses all messages, and TRACE logs the same as DEBUG. */
 static const struct {
     const char *name;
     int level;
@@ -56,7 +56,7 @@ static unsigned find_logger(struct str name)
     return logger;
 }
 
-/* What the change makes of the logger's level, or why it may not. */
+/* Computes the logger's new level, or returns an error with its message in *ret_text. */
 static int16_t check_change(struct arena *arena,
                             const struct incremental_alter_configs_request_alterable_config *change,
                             int *ret_level, const char **ret_text)

@@ -1,4 +1,4 @@
-/* Levels of the logger's loggers, as the BROKER_LOGGER resource.  Not kept over a restart, as in Kafka. */
+/* Log levels as the BROKER_LOGGER config resource. As in Kafka, changes do not survive a restart. */
 #ifndef PENSTOCK_BROKER_API_ADMIN_BROKER_LOGGERS_H
 #define PENSTOCK_BROKER_API_ADMIN_BROKER_LOGGERS_H
 
@@ -7,10 +7,10 @@
 #include "msg/describe_configs.h"
 #include "msg/incremental_alter_configs.h"
 
-/* False: out of memory. */
+/* Returns false if memory runs out. */
 bool broker_loggers_describe(struct call *call, const struct describe_configs_request_resource *resource,
                              struct describe_configs_response_result *result);
-/* All changes or none; the error code, with its text in *ret_text. */
+/* Applies all changes or none. Returns the error code, with its message in *ret_text. */
 int16_t broker_loggers_alter(struct call *call,
                              const struct incremental_alter_configs_request_alter_configs_resource *resource,
                              bool validate_only, const char **ret_text);

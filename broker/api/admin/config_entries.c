@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #define VALUE_BYTES_MAX 65536
-/* A topic's own value, and one from each of four sources for up to three keys: about half of them can occur
- * together. */
+/* A topic's own value, plus one from each of four sources for up to three keys. Only about half of these
+ * can occur together. */
 #define SYNONYMS_MAX    12
 
 void config_sources_init(struct config_sources *sources, struct call *call,
@@ -21,7 +21,7 @@ void config_sources_init(struct config_sources *sources, struct call *call,
     };
 }
 
-/* A copy of the text in the arena; null: out of memory. */
+/* Copies `text` into the arena and frees it. Returns a null string if memory runs out. */
 static struct str keep_value(struct arena *arena, struct buf *text)
 {
     const char *copy = arena_str_dup(arena, buf_view(text));
@@ -50,7 +50,7 @@ static struct str default_of(const struct config_sources *sources, const struct 
     return keep_value(sources->call->arena, &text);
 }
 
-/* The most specific place that gives the option a value. */
+/* Returns the most specific source that sets the option. */
 static int8_t option_source(const struct config_sources *sources, const struct option_row *row)
 {
     if (!str_is_null(metadata_config_get(sources->this_broker, str_of(row->key))))
@@ -82,7 +82,7 @@ static void add_synonym(config_entry *entry, struct str name, struct str value, 
     entry->synonyms[entry->synonyms_count++].source = source;
 }
 
-/* Every place that gives the option a value, the most specific first; then the same for its fallbacks. */
+/* Adds every source that sets the option, most specific first, and then does the same for its fallbacks. */
 static void add_option_synonyms(const struct config_sources *sources, const struct option_row *row,
                                 config_entry *entry)
 {
@@ -112,7 +112,7 @@ static bool begin_entry(const struct config_sources *sources, const char *name, 
     return entry->synonyms != NULL;
 }
 
-/* Copies the synonyms of a complete entry to a place of their own. */
+/* Copies the synonyms of a complete entry out of the scratch space. */
 static bool finish_entry(const struct config_sources *sources, config_entry *entry)
 {
     size_t count = (size_t)entry->synonyms_count;
@@ -177,7 +177,7 @@ static int8_t option_type(const struct option_row *row)
                                              : TYPE_INT;
 }
 
-/* Where a secret comes from may be known. */
+/* Hides the values of a secret. Its sources remain visible. */
 static void hide_value(config_entry *entry)
 {
     entry->is_sensitive = true;
@@ -186,7 +186,7 @@ static void hide_value(config_entry *entry)
         entry->synonyms[i].value = str_null();
 }
 
-/* `key`: the option's, or that of a listener. */
+/* `key` is the option's key, or its listener-specific form. */
 static bool is_value_hidden(const struct config_sources *sources, const struct option_row *row,
                             const char *key)
 {
@@ -215,7 +215,7 @@ bool config_entry_of_option(const struct config_sources *sources, const struct o
     return finish_entry(sources, ret);
 }
 
-/* ---- what listeners have of their own ---- */
+/* ---- listener-specific settings ---- */
 
 static struct str value_of_setting(const struct config_sources *sources,
                                    const struct listener_setting *setting)
@@ -229,7 +229,7 @@ static struct str value_of_setting(const struct config_sources *sources,
     return keep_value(sources->call->arena, &text);
 }
 
-/* By place first, and in each the listener's own before that of all: as Kafka lists them. */
+/* Uses Kafka's order: by source, and within a source the listener-specific key before the general one. */
 static void add_listener_synonyms(const struct config_sources *sources,
                                   const struct listener_setting *setting, config_entry *entry)
 {
@@ -263,7 +263,7 @@ bool config_entry_of_listener(const struct config_sources *sources, const struct
                              ? SOURCE_DYNAMIC_DEFAULT_BROKER
                              : SOURCE_STATIC_BROKER;
     ret->config_type = option_type(setting->row);
-    ret->read_only = true; /* says Kafka, which knows the names for all listeners only */
+    ret->read_only = true; /* as in Kafka, which knows only the keys without a listener prefix */
     if (sources->synonyms)
         add_listener_synonyms(sources, setting, ret);
     if (is_value_hidden(sources, setting->row, setting->key))

@@ -1,5 +1,5 @@
-/* One setting as DescribeConfigs and CreateTopics show it: its value, where that comes from, and which values
- * it hides.  Thread: control. */
+/* Builds the entry for one setting in DescribeConfigs and CreateTopics: its value, its source, and its
+ * synonyms (the values that it overrides). Thread: control. */
 #ifndef PENSTOCK_BROKER_API_ADMIN_CONFIG_ENTRIES_H
 #define PENSTOCK_BROKER_API_ADMIN_CONFIG_ENTRIES_H
 
@@ -13,7 +13,7 @@
 
 #include "msg/describe_configs.h"
 
-enum config_source { /* the numbers of DescribeConfigsResponse.ConfigSource */
+enum config_source { /* the values of DescribeConfigsResponse.ConfigSource */
                      SOURCE_TOPIC = 1,
                      SOURCE_DYNAMIC_BROKER = 2,
                      SOURCE_DYNAMIC_DEFAULT_BROKER = 3,
@@ -24,7 +24,7 @@ enum config_source { /* the numbers of DescribeConfigsResponse.ConfigSource */
                      SOURCE_GROUP = 8,
 };
 
-enum config_type { /* ConfigDef.Type as DescribeConfigs numbers it */
+enum config_type { /* ConfigDef.Type, as numbered in DescribeConfigs */
                    TYPE_UNKNOWN = 0,
                    TYPE_BOOLEAN = 1,
                    TYPE_STRING = 2,
@@ -37,12 +37,13 @@ enum config_type { /* ConfigDef.Type as DescribeConfigs numbers it */
 
 typedef struct describe_configs_response_resource_result config_entry;
 
-/* What the entries of one request are made from. */
+/* The inputs for the entries of one request. */
 struct config_sources {
-    struct call *call; /* arena and options */
+    struct call *call; /* provides the arena and the options */
     const struct metadata_configs *all_brokers;
     const struct metadata_configs *this_broker;
-    struct describe_configs_response_synonym *room; /* for the current entry; NULL: out of memory */
+    /* scratch space for one entry's synonyms; NULL if memory ran out */
+    struct describe_configs_response_synonym *room;
     bool synonyms;
     bool documentation;
 };
@@ -50,16 +51,16 @@ struct config_sources {
 void config_sources_init(struct config_sources *sources, struct call *call,
                          const struct metadata_image *image);
 
-/* All return false when out of memory.  `get` and `overrides`: the topic's own settings. */
+/* All of these return false if memory runs out. `get` and `overrides` supply the topic's own settings. */
 bool config_entry_of_topic(const struct config_sources *sources, const struct topic_config_row *row,
                            topic_override_fn get, const void *overrides, config_entry *ret);
-/* `own`: the group's own settings; NULL: none. */
+/* `own` holds the group's own settings, or is NULL. */
 bool config_entry_of_group(const struct config_sources *sources, const struct group_config_row *row,
                            const struct metadata_configs *own, config_entry *ret);
-/* Settings of the group that are stored without having an effect. */
+/* For a group setting that is stored but has no effect. */
 bool config_entry_of_kept(const struct config_sources *sources, const struct kept_config *row,
                           struct str value, config_entry *ret);
-/* The same for a subscription. */
+/* For a client metrics subscription; `own` is as for groups. */
 bool config_entry_of_client_metrics(const struct config_sources *sources,
                                     const struct client_metrics_row *row, const struct metadata_configs *own,
                                     config_entry *ret);
@@ -67,8 +68,8 @@ bool config_entry_of_option(const struct config_sources *sources, const struct o
                             config_entry *ret);
 bool config_entry_of_listener(const struct config_sources *sources, const struct listener_setting *setting,
                               config_entry *ret);
-/* An altered setting, of all brokers or of this one.  The value of an unknown name is not shown: it may be a
- * secret. */
+/* For a dynamic setting of all brokers or of this one. The value of an unknown setting is hidden, because
+ * it may be a secret. */
 bool config_entry_of_altered(const struct config_sources *sources, const struct metadata_config *config,
                              bool of_all, config_entry *ret);
 

@@ -55,14 +55,14 @@ static bool describe_topic_configs(const struct config_sources *sources, const s
     return true;
 }
 
-/* Whether it is among those that add_options adds. */
+/* Returns true if add_options lists this key. */
 static bool is_in_force(const struct config_sources *sources, const char *key)
 {
     return options_find(key) != NULL ||
            options_find_listener_setting(sources->call->env->options, str_of(key)) != NULL;
 }
 
-/* Adds altered settings: all, or only those that are not options in force. */
+/* Adds the dynamic settings: all of them, or with `unknown_only` the ones that add_options does not list. */
 static bool add_altered(const struct config_sources *sources, const struct metadata_configs *configs,
                         bool unknown_only, const describe_resource *resource, describe_result *result)
 {
@@ -83,7 +83,7 @@ static bool add_altered(const struct config_sources *sources, const struct metad
     return true;
 }
 
-/* Kafka lists some only where they are set. */
+/* Kafka lists some options only if they are set. */
 static bool is_setting(const struct config_sources *sources, const struct option_row *row)
 {
     return ((row->flags & ALTERED) != ALTERED && (row->flags & PLUGIN) == 0) ||
@@ -256,7 +256,8 @@ static bool describe_resource_configs(const struct config_sources *sources,
     }
 }
 
-/* The answer has reached its size limit: it contains the resources before this one. */
+/* Sets the error of a resource that no longer fits: the response has reached its size limit with the
+ * earlier resources. */
 static void leave_out(const describe_resource *resource, describe_result *result)
 {
     message_init(&describe_configs_response_result_schema, result);
@@ -267,8 +268,8 @@ static void leave_out(const describe_resource *resource, describe_result *result
         STR_LITERAL("The answer needs too much memory: ask for fewer resources at a time");
 }
 
-/* Version 0 has a flag instead of a source.  Its clients take every topic setting without the flag for an
- * override, and write it back. */
+/* Version 0 has an is_default flag instead of a source. Its clients treat every topic setting without the
+ * flag as an override, and write it back. */
 static void mark_defaults(describe_result *result)
 {
     for (int32_t i = 0; i < result->configs_count; i++) {

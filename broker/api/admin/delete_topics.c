@@ -1,4 +1,4 @@
-/* DeleteTopics: metadata intents and their outcomes.  Thread: control. */
+/* DeleteTopics: turns the request into metadata operations and reports their results. Thread: control. */
 #include "broker/options/options.h"
 #include "broker/request/call_access.h"
 #include "broker/request/handlers.h"
@@ -9,7 +9,7 @@
 
 #include "msg/delete_topics.h"
 
-/* What is wrong with one topic of the request; NULL: nothing. */
+/* Returns the error message for an invalid topic entry, or NULL. */
 static const char *deletion_fault(const struct metadata_deleted_topic *topic, bool repeated)
 {
     if (str_is_null(topic->name) && uuid_is_zero(&topic->id))
@@ -21,7 +21,7 @@ static const char *deletion_fault(const struct metadata_deleted_topic *topic, bo
     return NULL;
 }
 
-/* NULL: there is none. */
+/* Returns NULL if the topic does not exist. */
 static const struct metadata_topic *find_deleted(const struct metadata_image *image,
                                                  const struct metadata_deleted_topic *item)
 {
@@ -29,9 +29,9 @@ static const struct metadata_topic *find_deleted(const struct metadata_image *im
                                    : metadata_topic_find(image, item->name);
 }
 
-/* Whether the caller may delete the topic.  One who may not describe it either learns nothing from the
- * answer: not whether there is such a name, nor the name of an id.  Topics that are missing are left to the
- * metadata. */
+/* Authorizes the deletion. A principal that may not describe the topic either learns nothing from the
+ * response: neither whether a name exists nor which name an id has. The metadata operation reports missing
+ * topics. */
 static int16_t authorize_deletion(const struct call *call, enum acl_operation operation,
                                   const struct metadata_image *image, struct metadata_deleted_topic *item)
 {
@@ -50,8 +50,8 @@ static int16_t authorize_deletion(const struct call *call, enum acl_operation op
     return error;
 }
 
-/* Marks faulty topics with an error; one that is named more than once is answered once.  Returns how many
- * are left to answer; -1: out of memory. */
+/* Sets the errors of invalid topics and removes duplicates, so that each topic gets one result. Returns
+ * the number of topics that remain, or -1 if memory runs out. */
 static int32_t check_deletions(struct call *call, const struct metadata_image *image,
                                struct metadata_deleted_topic *topics, unsigned count)
 {
@@ -64,7 +64,7 @@ static int32_t check_deletions(struct call *call, const struct metadata_image *i
         bool has_id = !uuid_is_zero(&topics[i].id);
 
         keys[i] = has_id ? str_of_bytes(topics[i].id.bytes, sizeof topics[i].id) : topics[i].name;
-        if (has_id != str_is_null(topics[i].name)) /* neither or both: another error, not a repetition */
+        if (has_id != str_is_null(topics[i].name)) /* neither or both: a different error, not a duplicate */
             keys[i] = str_of(arena_printf(call->arena, "/%u", i));
     }
     repeated = keys == NULL ? NULL : repeated_find(call->arena, keys, count);
@@ -91,7 +91,7 @@ static int32_t check_deletions(struct call *call, const struct metadata_image *i
 
 struct deletion {
     struct sliced sliced;
-    const struct metadata_image *image; /* as it was before */
+    const struct metadata_image *image; /* from before the deletion */
     struct metadata_deleted_topic *topics;
     struct delete_topics_response response;
 };

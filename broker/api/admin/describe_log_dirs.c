@@ -1,4 +1,4 @@
-/* DescribeLogDirs: what lies where, and how much room there is.  Thread: a worker. */
+/* DescribeLogDirs: the replicas in each log directory, and its free space. Thread: a worker. */
 #include "broker/log/files/log_dir.h"
 #include "broker/log/manager/log_manager.h"
 #include "broker/partition/dir_moves.h"
@@ -15,7 +15,7 @@ struct placed {
     int32_t partition;
     int64_t size_bytes;
     const struct log_dir *dir;
-    bool is_copy; /* on its way to this directory */
+    bool is_copy; /* a future replica, being copied to this directory */
     bool is_mapped;
     int64_t end_offset;
 };
@@ -83,7 +83,8 @@ static void list_partition(struct partition *partition, void *arg)
     add_placed(arg, &placed);
 }
 
-/* The copy of a partition that moves; how far it is behind is filled in once both are listed. */
+/* Lists the future replica of a moving partition. Its lag is computed later, once both replicas are
+ * listed. */
 static void list_move(const struct replica_move_state *state, void *arg)
 {
     struct placed placed = {.topic = state->topic,

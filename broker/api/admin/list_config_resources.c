@@ -1,4 +1,4 @@
-/* ListConfigResources: what has, or may have, settings of its own. */
+/* ListConfigResources: the resources that have, or can have, their own settings. */
 #include "broker/request/handlers.h"
 #include "broker/request/lookup.h"
 #include "protocol/error_codes.h"
@@ -52,7 +52,8 @@ static bool add_configs(void *arg, const struct metadata_configs *configs)
     return configs->type != listing->type || add_resource(listing, configs->name);
 }
 
-/* The request's types as a set of their bits; each type is a power of two.  False: one is unknown. */
+/* Returns the requested types as a bit set in *ret; each type is a power of two. Returns false if a type
+ * is unknown. */
 static bool wanted_types(const struct call *call, unsigned *ret)
 {
     const struct list_config_resources_request *request = call->request;

@@ -1,5 +1,5 @@
-/* What a KRaft controller answers: DescribeQuorum, UpdateFeatures, UnregisterBroker.  This node is its own.
- */
+/* DescribeQuorum, UpdateFeatures and UnregisterBroker on a standalone broker, which acts as its own KRaft
+ * controller. */
 #include "broker/request/call_access.h"
 #include "broker/request/handlers.h"
 #include "broker/request/lookup.h"
@@ -32,7 +32,7 @@ static bool describe_metadata_log(struct call *call, const struct metadata_image
     return true;
 }
 
-/* Where the voters are: here, at every advertised address. */
+/* Lists this node, the only voter, with all its advertised endpoints. */
 static bool add_nodes(struct call *call, const struct metadata_image *image,
                       struct describe_quorum_response *response)
 {
@@ -109,7 +109,7 @@ fail:
 struct feature_change {
     struct metadata_intent intent;
     struct call *call;
-    struct update_features_response response; /* with its results, sent where nothing was refused */
+    struct update_features_response response; /* its results are sent only if the update succeeded */
 };
 
 static void answer_update_features(struct metadata_intent *intent)

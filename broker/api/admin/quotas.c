@@ -1,4 +1,4 @@
-/* DescribeClientQuotas, AlterClientQuotas.  Texts are Kafka's. */
+/* DescribeClientQuotas, AlterClientQuotas. The error messages are Kafka's. */
 #include "broker/metadata/quotas.h"
 #include "broker/request/call_access.h"
 #include "broker/request/handlers.h"
@@ -119,7 +119,8 @@ static int compare_quotas(const void *a, const void *b)
     return order != 0 ? order : str_compare(x->key, y->key);
 }
 
-/* Adds the quotas of one entity, which begin at quotas[from].  Returns where they end; 0: out of memory. */
+/* Adds the quotas of one entity, which start at quotas[from]. Returns the index after the last one, or 0
+ * if memory runs out. */
 static size_t add_entry(struct call *call, const struct metadata_quota *quotas, size_t count, size_t from,
                         struct describe_client_quotas_response *response)
 {
@@ -212,7 +213,7 @@ static bool prepare_quota(struct call *call, const struct alter_client_quotas_re
     return repeated != NULL;
 }
 
-/* The entity as Kafka writes it: "{user=u}". */
+/* Formats the entity as Kafka does: "{user=u}". */
 static struct str entity_text(struct arena *arena, const struct alter_client_quotas_request_entry_data *entry)
 {
     struct buf text;
@@ -235,7 +236,7 @@ struct quota_alteration {
     struct metadata_intent intent;
     struct call *call;
     struct metadata_altered_quota *quotas;
-    const struct repeated *repeated; /* an entity that occurs more than once is answered once */
+    const struct repeated *repeated; /* an entity that occurs more than once gets one result */
     size_t count;
     struct alter_client_quotas_response response;
 };

@@ -1,5 +1,5 @@
-/* ElectLeaders, AlterPartitionReassignments, ListPartitionReassignments: who leads and who has a replica.
- * With one node there is little to choose, and these say so as Kafka would. */
+/* ElectLeaders, AlterPartitionReassignments and ListPartitionReassignments on a standalone broker. With
+ * one node there is little to choose from, and the responses say so as Kafka's would. */
 #include "broker/request/call_access.h"
 #include "broker/request/handlers.h"
 #include "broker/request/lookup.h"
@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 #define ELECT_PREFERRED 0
-#define ELECT_ANY       1 /* "unclean": even one that is not in sync */
+#define ELECT_ANY       1 /* "unclean": even a replica outside the ISR */
 
 /* ---- ElectLeaders ---- */
 
@@ -37,7 +37,7 @@ static void elect(struct call *call, const struct metadata_image *image, struct 
     } else if (topic->partitions[index]->leader != METADATA_NO_LEADER) {
         ret->error_code = KAFKA_ELECTION_NOT_NEEDED;
         ret->error_message = STR_LITERAL("Leader election not needed for topic partition.");
-    } else { /* were there a replica that could lead, it would */
+    } else { /* a replica that could be the leader would already be the leader */
         ret->error_code = request->election_type == ELECT_PREFERRED ? KAFKA_PREFERRED_LEADER_NOT_AVAILABLE
                                                                     : KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE;
         ret->error_message = STR_LITERAL("No replica is there to lead.");
@@ -71,8 +71,8 @@ static bool elect_wanted(struct call *call, const struct metadata_image *image,
     return true;
 }
 
-/* A request for all partitions: every topic is listed, with those of its partitions that needed an election.
- */
+/* Handles a request for all partitions: lists every topic, with only the partitions that needed an
+ * election. */
 static bool elect_all(struct call *call, const struct metadata_image *image,
                       struct elect_leaders_response *response)
 {
@@ -225,7 +225,7 @@ struct listing {
     bool failed;
 };
 
-/* Only a log that came from a cluster can have one under way. */
+/* Only a metadata log that came from a cluster can have a reassignment in progress. */
 static bool list_topic(void *arg, const struct metadata_topic *topic)
 {
     struct listing *listing = arg;

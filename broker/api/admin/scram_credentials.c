@@ -1,4 +1,4 @@
-/* Who has a password, how often it is hashed, and another one. */
+/* DescribeUserScramCredentials, AlterUserScramCredentials. */
 #include "broker/metadata/credentials.h"
 #include "broker/request/handlers.h"
 #include "broker/request/lookup.h"
@@ -18,7 +18,7 @@ static void add_info(user_result *result, int8_t mechanism, int32_t iterations)
     result->credential_infos[result->credential_infos_count++].iterations = iterations;
 }
 
-/* False: out of memory. */
+/* Returns false if memory runs out. */
 static bool describe_user(struct call *call, const struct metadata_image *image, user_result *result)
 {
     result->credential_infos = arena_array(call->arena, SCRAM_SHA_512, sizeof *result->credential_infos);
@@ -141,7 +141,7 @@ static void answer_credential_alteration(struct metadata_intent *intent)
     call_respond(call, &response);
 }
 
-/* Deletions first, then the new ones, as Kafka does it. */
+/* Deletions come first, then upsertions, as in Kafka. */
 static struct metadata_altered_credential
 wanted_credential(const struct alter_user_scram_credentials_request *request, int32_t i)
 {

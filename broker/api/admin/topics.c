@@ -1,4 +1,5 @@
-/* CreateTopics, CreatePartitions: metadata intents and their outcomes.  Thread: control. */
+/* CreateTopics, CreatePartitions: turn the request into metadata operations and report their results.
+ * Thread: control. */
 #include "broker/api/admin/config_entries.h"
 #include "broker/options/options.h"
 #include "broker/partition/topic_config.h"
@@ -13,8 +14,8 @@
 #include "msg/create_partitions.h"
 #include "msg/create_topics.h"
 
-/* Counts partitions that are about to be made for the caller's quota, which may be used up.  From the version
- * `strict_from` on clients know the error. */
+/* Charges the new partitions to the client's controller mutation quota, and sets an error if it is
+ * exceeded. Clients know that error from version `strict_from` on. */
 static void count_new_partitions(struct call *call, int32_t partitions, int16_t strict_from, int16_t *error,
                                  const char **error_text)
 {
@@ -86,7 +87,7 @@ static bool prepare_topic(struct call *call, enum acl_operation operation,
     return true;
 }
 
-/* A name that occurs more than once is answered once, with an error. */
+/* A name that occurs more than once gets one result, with an error. */
 static struct repeated *repeated_topics(struct call *call)
 {
     const struct create_topics_request *request = call->request;
@@ -117,8 +118,8 @@ static bool add_result(struct call *call, struct creation *creation, uint32_t in
     result->error_message = topic->error == KAFKA_NONE ? str_null() : str_of(topic->error_text);
     if (topic->error != KAFKA_NONE)
         return true;
-    result->topic_id =
-        creation->request->validate_only ? uuid_random() : topic->id; /* as Kafka, though no topic has it */
+    /* as in Kafka, although no topic has this id */
+    result->topic_id = creation->request->validate_only ? uuid_random() : topic->id;
     if (!call_may(call, ACL_DESCRIBE_CONFIGS, ACL_TOPIC, topic->name)) {
         result->topic_config_error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
         return true;
@@ -204,14 +205,14 @@ static struct str override_of(const void *overrides, struct str name)
 {
     const struct create_topics_request_creatable_topic *want = overrides;
 
-    for (int32_t i = want->configs_count; i-- > 0;) { /* the last one counts */
+    for (int32_t i = want->configs_count; i-- > 0;) { /* the last one wins */
         if (str_equal(want->configs[i].name, name))
             return want->configs[i].value;
     }
     return str_null();
 }
 
-/* The settings of the new topic, which answers list since version 5. */
+/* Adds the new topic's settings, which the response lists from version 5 on. */
 static bool describe_created(struct call *call, const struct create_topics_request_creatable_topic *want,
                              struct create_topics_response_creatable_topic_result *result)
 {
@@ -269,7 +270,7 @@ static bool prepare_more(struct call *call, const struct create_partitions_reque
 
 struct growth {
     struct sliced sliced;
-    const struct metadata_image *image; /* as it was before */
+    const struct metadata_image *image; /* from before the change */
     bool validate_only;
     const struct repeated *repeated;
     struct metadata_more_partitions *topics;

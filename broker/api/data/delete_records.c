@@ -1,4 +1,4 @@
-/* DeleteRecords: raises log start offsets, and waits until the replicas have done so, too. */
+/* DeleteRecords: advances log start offsets, and waits until the replicas have advanced theirs. */
 #include "broker/request/call_access.h"
 #include "broker/request/error_map.h"
 #include "broker/request/handlers.h"
@@ -9,12 +9,12 @@
 
 #include <inttypes.h>
 
-#define LOOK_AGAIN_MS 50 /* followers tell where their logs begin when they fetch */
+#define LOOK_AGAIN_MS 50 /* followers report their log start offsets when they fetch */
 
-/* A partition whose records are gone here. */
+/* A partition whose log start offset this broker has advanced. */
 struct raised_start {
     struct str topic;
-    int64_t offset; /* where all replicas shall begin */
+    int64_t offset; /* the log start offset that all replicas must reach */
     struct delete_records_response_partition_result *result;
 };
 
@@ -62,7 +62,8 @@ static int16_t delete_from(struct call *call, struct str topic,
 
 /* ---- replicas ---- */
 
-/* Whether there is nothing more to wait for.  Who waits holds no partition: it may be deleted meanwhile. */
+/* Returns true if the partition needs no more waiting. The call holds no reference while it waits, because
+ * the partition may be deleted meanwhile. */
 static bool has_reached_start(struct call *call, const struct raised_start *raised)
 {
     struct delete_records_response_partition_result *result = raised->result;

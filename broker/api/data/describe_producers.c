@@ -1,4 +1,5 @@
-/* DescribeProducers: who writes idempotently to a partition, for finding hanging transactions. */
+/* DescribeProducers: lists the idempotent producers of a partition, which helps to find hanging
+ * transactions. */
 #include "broker/metadata/metadata.h"
 #include "broker/request/call.h"
 #include "broker/request/error_map.h"
@@ -39,7 +40,7 @@ static int16_t list_producers(struct call *call, struct log *log,
     return KAFKA_NONE;
 }
 
-/* There is no such partition, or not for the caller. */
+/* Fills in the error for a partition that is not here or that the principal may not read. */
 static void explain_no_partition(struct call *call, struct str topic,
                                  struct describe_producers_response_partition_response *ret)
 {

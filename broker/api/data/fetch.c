@@ -1,5 +1,5 @@
-/* Fetch: what to read comes from the request or its session, a partition_reader reads it and waits for more,
- * and the answer refers to the segments' files. */
+/* Fetch. The request or its session selects the partitions, a partition_reader reads them and waits for
+ * more records, and the response refers to slices of the segment files. */
 #include "broker/api/data/fetch_session.h"
 #include "broker/log/repair.h"
 #include "broker/options/options.h"
@@ -20,10 +20,11 @@
 #define RACK_SELECTOR             "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 #define NO_EPOCH                  (-1)
 
-/* Earlier clients do not know KAFKA_STORAGE_ERROR, and would take it for one that is final. */
+/* Older clients do not know KAFKA_STORAGE_ERROR and would treat it as fatal. */
 #define STORAGE_ERROR_FROM        6
 
-/* About what an answer takes beside records: for itself, and for each partition that has some. */
+/* Approximate overhead of a response apart from records: once per response, and per partition with
+ * records. */
 #define ANSWER_BYTES              20
 #define PART_BYTES                60
 
@@ -36,8 +37,8 @@ struct fetch_part {
     struct fetch *fetch;
     const struct fetch_want *want;
     int16_t error;
-    bool noted;     /* the partition knows of this fetch, or another replica was looked for */
-    int32_t nearer; /* the replica in the consumer's rack, where it shall read; -1: here */
+    bool noted;     /* the follower's position was recorded, or a preferred read replica was looked for */
+    int32_t nearer; /* the preferred read replica, in the consumer's rack; -1: this broker */
     bool diverging;
     int32_t diverging_epoch;
     int64_t diverging_end_offset;
@@ -46,22 +47,22 @@ struct fetch_part {
 struct fetch {
     struct call *call;
     struct fetch_context context;
-    struct fetch_part *first; /* in the order to serve them */
+    struct fetch_part *first; /* in serving order */
     struct fetch_part *last;
     unsigned part_count;
-    bool is_from_broker; /* a follower or a repair, with CLUSTER_ACTION */
-    bool refused;        /* a replica that may not be one */
-    bool out_of_memory;  /* something was not looked at */
+    bool is_from_broker; /* from a follower or a repair, with CLUSTER_ACTION */
+    bool refused;        /* claims to be a follower, but lacks CLUSTER_ACTION */
+    bool out_of_memory;  /* some changed partitions could not be added */
     struct partition_reader reader;
     struct leader_hints hints;
-    struct str rack;      /* the consumer's; "": it has said none */
+    struct str rack;      /* the consumer's; "" if it sent none */
     int32_t replica_id;   /* negative: a consumer */
-    int64_t broker_epoch; /* of the replica's broker; -1: not said */
+    int64_t broker_epoch; /* of the follower's broker; -1 if not sent */
 };
 
 /* ---- reading ---- */
 
-/* Whether the client's log has left ours (KIP-595: only since version 12). */
+/* Checks whether the client's log has diverged from this one (KIP-595; version 12 and later). */
 static int16_t check_divergence(struct fetch_part *part)
 {
     int32_t last = part->want->last_fetched_epoch;
@@ -86,7 +87,8 @@ static int16_t check_divergence(struct fetch_part *part)
     return KAFKA_NONE;
 }
 
-/* Another replica: everything there is, up to the end.  That it comes counts once, however often it looks. */
+/* Handles a partition of a follower, which may read up to the log end offset. The follower's position is
+ * recorded once per fetch, however often the partition is read. */
 static int16_t note_replica(struct fetch_part *part)
 {
     const struct fetch_want *want = part->want;
@@ -102,7 +104,7 @@ static int16_t note_replica(struct fetch_part *part)
     if (!part->noted)
         error = partition_note_follower(part->reading.partition, &fetch, &diverging);
     if (error == KAFKA_UNKNOWN_LEADER_EPOCH &&
-        want->leader_epoch < 0) /* no epoch was said: it is no replica */
+        want->leader_epoch < 0) /* it sent no epoch, so it is not a replica */
         error = KAFKA_NOT_LEADER_OR_FOLLOWER;
     part->noted = true;
     part->reading.held = copy_limits_wait_us(part->fetch->call->env->copy_limits, THROTTLED_AS_LEADER,
@@ -114,7 +116,7 @@ static int16_t note_replica(struct fetch_part *part)
     return error;
 }
 
-/* Consumers may read from any replica, if they know how to find them. */
+/* Consumers whose version supports preferred read replicas may fetch from followers. */
 static int16_t check_role(const struct fetch_part *part)
 {
     int16_t error = partition_check_leader(part->reading.partition, part->want->leader_epoch);
@@ -135,7 +137,8 @@ static bool is_in_rack(void *arg, int32_t broker_id)
     return broker != NULL && !broker->fenced && str_equal(broker->rack, fetch->rack);
 }
 
-/* Whether a consumer has a replica in its own rack, and we are not there (KIP-392). */
+/* Returns true if the consumer is redirected to a replica in its own rack, which this broker is not in
+ * (KIP-392). */
 static bool sends_elsewhere(struct fetch_part *part)
 {
     struct fetch *fetch = part->fetch;
@@ -172,14 +175,14 @@ static int16_t error_of_read(enum pst_status status)
     switch (status) {
     case PST_NOT_FOUND:
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    case PST_AGAIN: /* the client comes back for it */
+    case PST_AGAIN: /* the client fetches again */
         return KAFKA_NONE;
     default:
         return error_of_status(status);
     }
 }
 
-/* Consumers need the permission to read each topic, followers one on the cluster. */
+/* Consumers need READ on each topic. Followers need CLUSTER_ACTION on the cluster instead. */
 static int16_t find_partition(const struct fetch *fetch, enum acl_operation operation,
                               struct fetch_part *part)
 {
@@ -191,7 +194,7 @@ static int16_t find_partition(const struct fetch *fetch, enum acl_operation oper
                : call_partition(fetch->call, operation, want->topic, want->partition, ret);
 }
 
-/* ---- answering ---- */
+/* ---- the response ---- */
 
 static int64_t smaller(int64_t a, int64_t b)
 {
@@ -223,7 +226,8 @@ static bool fill_aborted(const struct fetch_part *part, struct fetch_response_pa
     return true;
 }
 
-/* The name of a partition that the request may know by its id alone; null: nobody knows it. */
+/* Returns the topic's name, which the request may identify only by id, or a null string if the id is
+ * unknown. */
 static struct str name_of_wanted(const struct fetch_part *part)
 {
     const struct metadata_image *image;
@@ -254,7 +258,7 @@ static void fill_error(const struct fetch_part *part, struct fetch_response_part
                           &data->current_leader.leader_id, &data->current_leader.leader_epoch);
 }
 
-/* Replicas know where brokers are. */
+/* Followers get no endpoints, because they know them from the metadata. */
 static bool fill_endpoints(const struct fetch *fetch, struct fetch_response *response)
 {
     const struct leader_hints *hints = &fetch->hints;
@@ -291,9 +295,9 @@ static void take_slice(struct log_slice *from, struct response_slice *to)
     from->segment = NULL;
 }
 
-/* Records leave by sendfile, so only their reader can see a wrong CRC.  It then fetches the same offset
- * again. The table has a hash of what each connection got last of each partition; a collision costs one
- * check, or delays one. */
+/* Records are sent with sendfile, so only the client can detect a bad CRC. It then fetches the same offset
+ * again. The table holds a hash of the offset last sent for each connection and partition; a collision
+ * causes one needless check or delays one. */
 static bool is_repeated_fetch(const struct fetch_part *part)
 {
     enum { SLOT_BITS = 14 };
@@ -309,7 +313,8 @@ static bool is_repeated_fetch(const struct fetch_part *part)
     return is_repeated;
 }
 
-/* Has the first batch verified if its reader seems to be stuck there, or has found its own copy damaged. */
+/* Has the log verify the first batch if the client appears stuck on it, or if a replica is repairing its
+ * own damaged copy. */
 static void check_if_doubted(const struct fetch_part *part)
 {
     const struct fetch *fetch = part->fetch;
@@ -367,7 +372,7 @@ static bool same_topic(const struct fetch_want *a, const struct fetch_want *b)
     return uuid_equal(&a->topic_id, &b->topic_id) && str_equal(a->topic, b->topic);
 }
 
-/* Neighbours of one topic share an entry of the answer. */
+/* Consecutive partitions of one topic share an entry in the response. */
 static bool fill_fetch_topics(struct fetch *fetch, const struct fetch_answer *answers,
                               struct fetch_response *response, struct response_slice *slices,
                               unsigned *slice_count)
@@ -397,7 +402,8 @@ static bool fill_fetch_topics(struct fetch *fetch, const struct fetch_answer *an
     return true;
 }
 
-/* Whether the client has to wait.  Then the answer is empty, and does not count. */
+/* Returns true if the client is throttled. The response is then empty, and its bytes do not count against
+ * the quota. */
 static bool is_over_quota(const struct fetch *fetch)
 {
     struct throttle *throttle = &fetch->call->throttle;
@@ -412,7 +418,7 @@ static bool is_over_quota(const struct fetch *fetch)
 
         bytes += length == 0 ? 0 : PART_BYTES + length;
     }
-    /* A batch may be larger than all that can be saved up: it leaves when nothing else was used lately. */
+    /* A batch may exceed the quota's burst size. It is sent once the client has been idle long enough. */
     checked = smaller(bytes, quota_client_burst(throttle->client, QUOTA_FETCH));
     throttle_use_work(throttle);
     throttle_use(throttle, QUOTA_FETCH, checked);
@@ -422,7 +428,7 @@ static bool is_over_quota(const struct fetch *fetch)
     return is_over;
 }
 
-/* The session goes on as if there had been nothing to read. */
+/* Sends an empty response. The session continues as if there had been nothing to read. */
 static void respond_later(struct fetch *fetch)
 {
     CALL_RESPONSE(fetch_response, response);
@@ -431,7 +437,7 @@ static void respond_later(struct fetch *fetch)
     call_respond(fetch->call, &response);
 }
 
-/* There may be more to say of it, though nothing happens to it. */
+/* Returns true if the follower's next fetch must check the partition even if it does not change. */
 static bool has_more(const struct fetch_part *part)
 {
     const struct log_fetch *read = &part->reading.read.fetch;
@@ -501,7 +507,7 @@ fail:
     call_fail(call, "a fetch needs more memory than a request may take");
 }
 
-/* The connection is gone. */
+/* Called when the connection has closed. */
 static void cancel(struct call *call)
 {
     struct fetch *fetch = call->state;
@@ -514,7 +520,7 @@ static void reading_done(struct partition_reader *reader)
     struct fetch *fetch = CONTAINER_OF(reader, struct fetch, reader);
 
     call_set_cancel(fetch->call, NULL);
-    if (reader->parked) /* for records, which is not the broker's time */
+    if (reader->parked) /* waiting for records does not count as request time */
         fetch->call->begun_us = clock_monotonic_us(fetch->call->env->clock);
     if (!reader->cancelled) {
         call_work(fetch->call, respond_fetch);
@@ -554,7 +560,7 @@ static bool add_fetch_parts(struct fetch *fetch, const struct fetch_want *wants,
     return true;
 }
 
-/* Out of memory: the answer is none, and the replica begins a new session. */
+/* If memory runs out, the fetch fails and the follower starts a new session. */
 static void add_changed(struct partition_reader *reader)
 {
     struct fetch *fetch = CONTAINER_OF(reader, struct fetch, reader);
@@ -567,7 +573,8 @@ static void add_changed(struct partition_reader *reader)
         fetch->out_of_memory = true;
 }
 
-/* Only where the operator wants consumers to read near by, and the consumer says where it is. */
+/* Enables fetching from the closest replica, if replica.selector.class asks for it and the consumer sent
+ * its rack. */
 static void prepare_rack(struct fetch *fetch, const struct fetch_request *request)
 {
     const struct call *call = fetch->call;

@@ -11,11 +11,12 @@
 #include <sys/random.h>
 
 #define NO_SESSION            0
-#define EPOCH_INITIAL         0    /* "make me a session" */
-#define EPOCH_FINAL           (-1) /* "no session, close the one I name" */
+#define EPOCH_INITIAL         0    /* requests a new session */
+#define EPOCH_FINAL           (-1) /* requests no session, and closes the named one */
 #define TOPIC_IDS_VERSION     13
 #define REPLICA_STATE_VERSION 15
-/* Kafka's min.incremental.fetch.session.eviction.ms: a session idle for so long may give way to a new one. */
+/* Kafka's min.incremental.fetch.session.eviction.ms: a session that has been idle this long may be
+ * evicted. */
 #define EVICTION_IDLE_MS      120000
 
 struct session_partition {
@@ -23,10 +24,10 @@ struct session_partition {
     struct fetch_want want;
     char *topic;              /* what want.topic points to */
     char *key;                /* what the map's key points to */
-    int64_t high_watermark;   /* as last answered, -1: never */
+    int64_t high_watermark;   /* as last sent; -1: never sent */
     int64_t log_start_offset; /* likewise */
-    struct watched watched;   /* of a replica's session */
-    int32_t fetch_epoch;      /* of the last fetch that has looked at it */
+    struct watched watched;   /* only in a follower's session */
+    int32_t fetch_epoch;      /* session epoch of the last fetch that checked it */
 };
 
 struct fetch_session {
@@ -36,7 +37,7 @@ struct fetch_session {
     bool topic_ids;
     bool is_privileged;
     int64_t used_ms;
-    struct watch *watch; /* NULL: a consumer's, who looks at all partitions */
+    struct watch *watch; /* NULL in a consumer's session, which checks all partitions */
     struct list partitions;
     struct hashmap *by_key; /* topic or id, and partition -> struct session_partition */
     unsigned count;
@@ -53,7 +54,7 @@ struct fetch_sessions {
 
 #define KEY_BYTES_MAX (256 + 16 + 4)
 
-/* Names are used below version 13, ids from it on; a session never mixes them. */
+/* Versions before 13 use names and later ones use ids; a session never mixes them. */
 static struct str want_key(const struct fetch_want *want, bool topic_ids, char to[KEY_BYTES_MAX])
 {
     size_t length = 0;
@@ -96,7 +97,8 @@ static void session_remove_partition(struct fetch_session *session, const struct
     partition_free(partition);
 }
 
-/* Adds it, or changes what is wanted of it.  False: out of memory or over the bound. */
+/* Adds the partition or updates its fetch parameters. Returns false if memory runs out or the session is
+ * full. */
 static bool session_put_partition(struct fetch_session *session, const struct fetch_want *want)
 {
     char key[KEY_BYTES_MAX];
@@ -249,7 +251,8 @@ static void session_apply_request(struct fetch_session *session, const struct fe
         for (int32_t k = 0; k < topic->partitions_count; k++) {
             struct fetch_want want = want_of(topic, &topic->partitions[k], version);
 
-            session_put_partition(session, &want); /* over the bound: the client sees no data for it */
+            /* if the session is full, the client gets no data for it */
+            session_put_partition(session, &want);
         }
     }
     for (int32_t i = 0; i < request->forgotten_topics_data_count; i++) {
@@ -283,7 +286,7 @@ static enum pst_status wants_of_session(const struct fetch_session *session, str
     return PST_OK;
 }
 
-/* Those that have changed, but for what this fetch has looked at already: it does so again by itself. */
+/* Returns the changed partitions, except those that this fetch already covers and re-reads by itself. */
 static enum pst_status wants_of_watch(const struct fetch_session *session, struct arena *arena,
                                       struct fetch_want **ret_wants, unsigned *ret_count)
 {
@@ -333,7 +336,8 @@ static enum pst_status continue_session(struct fetch_sessions *sessions, const s
         return PST_OK;
     }
     session_apply_request(session, request, version);
-    if (session->count == 0) { /* everything forgotten: the session ends, the answer is empty */
+    /* the client removed all partitions: the session ends, and the response is empty */
+    if (session->count == 0) {
         sessions_drop(sessions, session);
         return PST_OK;
     }
@@ -399,8 +403,8 @@ enum pst_status fetch_session_begin(struct fetch_sessions *sessions, const struc
     return status;
 }
 
-/* A replica comes twice a second: one that does not has died, or has begun another session, and each append
- * goes on telling this one. */
+/* A follower fetches twice a second. If its session is idle, the follower has died or started another
+ * session, and every append would keep notifying this one. */
 static void drop_dead_replicas(struct fetch_sessions *sessions)
 {
     int64_t now_ms = clock_monotonic_us(sessions->clock) / 1000;
@@ -415,7 +419,8 @@ static void drop_dead_replicas(struct fetch_sessions *sessions)
     }
 }
 
-/* Evicts a session that has been idle for long or, for a follower, the consumer's used least recently. */
+/* If the cache is full, evicts a long-idle session or, for a follower, the least recently used consumer
+ * session. Returns false if there is no room. */
 static bool make_session_room(struct fetch_sessions *sessions, bool is_privileged)
 {
     int64_t now_ms = clock_monotonic_us(sessions->clock) / 1000;
@@ -447,7 +452,7 @@ static int32_t unused_id(struct fetch_sessions *sessions)
     return id;
 }
 
-/* What the next fetch of a replica has to look at. */
+/* Updates the watch, which determines what the follower's next fetch checks. */
 static void watch_answered(const struct fetch_session *session, struct session_partition *partition,
                            const struct fetch_answer *answer)
 {
@@ -498,8 +503,8 @@ fail:
     return NO_SESSION;
 }
 
-/* Leaves out what did not change; partitions that gave records go to the back, so that each gets its turn
- * first. */
+/* Omits a partition that has not changed. A partition that returned records moves to the back, so that
+ * every partition gets its turn at the front. */
 static void filter_answer(struct fetch_session *session, struct fetch_answer *answer)
 {
     char key[KEY_BYTES_MAX];

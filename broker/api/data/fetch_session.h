@@ -1,13 +1,15 @@
-/* Incremental fetch sessions (KIP-227): the broker remembers what a consumer fetches, requests and answers
- * carry changes only.
+/* Incremental fetch sessions (KIP-227): the broker remembers what a client fetches, so that requests and
+ * responses carry only changes.
  *
- * A replica may follow ten thousand partitions of which ten get records: its session watches them, and a
- * fetch looks at those alone that it names, where something has happened, or where the last one had more to
- * say.
+ * A follower may replicate ten thousand partitions of which ten receive records. Its session therefore
+ * watches the partitions, and a fetch checks only the ones that the request names, that have changed, or
+ * that the previous fetch left unfinished.
  *
- * Threads: any loop; one lock around the cache, held for the copying of one session's partition list; only
- * watches, and the partitions' locks for waiters, are taken with it. Bounds:
- * max.incremental.fetch.session.cache.slots sessions, FETCH_SESSION_PARTITIONS_MAX partitions each. */
+ * Threads: any loop. One lock protects the cache, and is held while one session's partition list is
+ * copied. The only locks taken under it are those of watches and the partitions' waiter locks.
+ *
+ * Limits: max.incremental.fetch.session.cache.slots sessions of FETCH_SESSION_PARTITIONS_MAX partitions
+ * each. */
 #ifndef PENSTOCK_BROKER_API_DATA_FETCH_SESSION_H
 #define PENSTOCK_BROKER_API_DATA_FETCH_SESSION_H
 
@@ -21,14 +23,14 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define FETCH_SESSION_PARTITIONS_MAX 100000 /* a larger fetch is served without session */
+#define FETCH_SESSION_PARTITIONS_MAX 100000 /* a larger fetch is served without a session */
 
 struct fetch_sessions;
 struct fetch_request;
 
-/* One partition a fetch asks for, as the request or the session has it. */
+/* One partition to fetch, from the request or from the session. */
 struct fetch_want {
-    struct str topic; /* "" when only the id is known; in the arena of the call */
+    struct str topic; /* "" if only the id is known; in the call's arena */
     struct uuid topic_id;
     int32_t partition;
     int32_t leader_epoch; /* the client's, -1: unknown */
@@ -40,30 +42,30 @@ struct fetch_want {
 
 /* How one fetch relates to a session. */
 struct fetch_context {
-    int16_t error; /* top-level: 70, 71 or 106; nothing else is set then */
+    int16_t error; /* top-level error 70, 71 or 106; the fields below are then not valid */
     bool incremental;
-    bool new_session; /* a session is made when the answer is */
+    bool new_session; /* a session is created together with the response */
     bool topic_ids;   /* version 13 and later */
     bool is_replica;
     bool is_privileged; /* set by the caller for an authorized follower: it may evict a consumer's session */
     int32_t session_id;
     int32_t session_epoch;    /* of the session after this request */
-    struct fetch_want *wants; /* in the arena, in the order to serve them */
+    struct fetch_want *wants; /* in the arena, in serving order */
     unsigned want_count;
     struct watch
-        *watch; /* a replica's session: what else it follows; a reference for the caller.  NULL: none */
+        *watch; /* a follower's watch on its other partitions, or NULL; the caller owns this reference */
 };
 
-/* What is about to be answered for one partition. */
+/* The result for one partition, before the session filters the response. */
 struct fetch_answer {
     const struct fetch_want *want;
     int64_t high_watermark;
     int64_t log_start_offset;
-    bool must_send; /* error, records, diverging epoch: always sent */
+    bool must_send; /* has an error, records or a diverging epoch */
     bool has_records;
-    struct partition *partition; /* of a replica's fetch, without error: to be watched */
-    bool again;                  /* the replica's next fetch has to look at it, whatever happens */
-    bool send;                   /* out: false: unchanged, left out of an incremental answer */
+    struct partition *partition; /* to be watched; set for a follower's fetch without an error */
+    bool again;                  /* the follower's next fetch must check it even if nothing changes */
+    bool send;                   /* output; false: unchanged, and omitted from an incremental response */
 };
 
 MUST_CHECK enum pst_status fetch_sessions_new(const struct clock *clock, unsigned slots_max,
@@ -71,16 +73,19 @@ MUST_CHECK enum pst_status fetch_sessions_new(const struct clock *clock, unsigne
 void fetch_sessions_free(struct fetch_sessions *sessions);
 
 int32_t fetch_replica_id(const struct fetch_request *request, int16_t version); /* negative: a consumer */
-/* Reads the request's session fields and finds what to fetch.  PST_FULL: arena budget. */
+/* Reads the request's session fields and determines what to fetch. Returns PST_FULL if the arena's budget
+ * is exhausted. */
 MUST_CHECK enum pst_status fetch_session_begin(struct fetch_sessions *sessions,
                                                const struct fetch_request *request, int16_t version,
                                                struct arena *arena, struct fetch_context *context);
-/* What has changed in context->watch since, of partitions that this fetch has not looked at.  PST_FULL. */
+/* Returns the partitions that have changed in context->watch meanwhile and that this fetch does not cover
+ * yet. Returns PST_FULL if the arena's budget is exhausted. */
 MUST_CHECK enum pst_status fetch_session_look_on(struct fetch_sessions *sessions, struct arena *arena,
                                                  const struct fetch_context *context,
                                                  struct fetch_want **ret_wants, unsigned *ret_count);
-/* Decides what the answer carries and remembers it; makes the session if one is wanted and there is room.
- * Returns the session id to answer (0: none) or a negative error: the session went away meanwhile. */
+/* Decides which partitions the response carries and remembers their state. Creates the session if the
+ * client requested one and there is room. Returns the session id for the response (0: none), or a negated
+ * error code if the session has disappeared or changed meanwhile. */
 int32_t fetch_session_end(struct fetch_sessions *sessions, struct fetch_context *context,
                           struct fetch_answer *answers, unsigned count);
 

@@ -1,4 +1,5 @@
-/* ListOffsets: ends answer at once on the loop, searches by time run on a worker. */
+/* ListOffsets. The earliest and latest offsets are served on the loop; searches by timestamp run on a
+ * worker. */
 #include "broker/request/call.h"
 #include "broker/request/error_map.h"
 #include "broker/request/handlers.h"
@@ -9,7 +10,7 @@
 #include "msg/list_offsets.h"
 
 #define READ_COMMITTED 1
-#define CONSUMER       (-1) /* as a replica's id */
+#define CONSUMER       (-1) /* values of the request's replica id */
 #define DEBUGGER       (-2)
 
 struct special {
@@ -46,8 +47,9 @@ static bool needs_disk(const struct list_offsets_request *request)
     return false;
 }
 
-/* What the asker may see, and whether it may not be known yet.  A new leader learns only from its followers
- * how far the last one had come: until then "latest" would go back. */
+/* The end of the log as the client may see it. A new leader learns only from its followers how far the
+ * previous leader's high watermark had advanced; until then the end is uncertain, and "latest" could move
+ * backwards. */
 struct horizon {
     int64_t end_offset;
     bool is_uncertain;
@@ -71,8 +73,8 @@ static int16_t search(struct log *log, int64_t timestamp, const struct horizon *
 
     if (timestamp == TIME_MAX_TIMESTAMP) {
         status = log_find_max_time(log, &ret->offset, &ret->timestamp, &ret->leader_epoch);
-        if (status == PST_OK &&
-            ret->offset >= horizon->end_offset) /* one the consumer may not see yet hides the others */
+        /* a maximum that the consumer may not see yet hides the earlier records */
+        if (status == PST_OK && ret->offset >= horizon->end_offset)
             status = PST_NOT_FOUND;
     } else {
         status = log_find_time(log, timestamp, horizon->end_offset, &ret->offset, &ret->timestamp,
@@ -105,12 +107,12 @@ static int16_t find_offset(struct partition *partition, struct log *log, int64_t
     case TIME_EARLIEST:
     case TIME_EARLIEST_LOCAL:
         ret->offset = offsets.start;
-        if (offsets.start < offsets.end) /* else it is where the present leader begins */
+        if (offsets.start < offsets.end) /* otherwise the current leader's epoch applies */
             ret->leader_epoch = log_start_epoch(log);
         return KAFKA_NONE;
     case TIME_LATEST_TIERED:
     case TIME_EARLIEST_PENDING:
-        ret->offset = -1; /* nothing is tiered */
+        ret->offset = -1; /* there is no tiered storage */
         ret->leader_epoch = -1;
         return KAFKA_NONE;
     default:
@@ -134,8 +136,9 @@ static int16_t visit(struct partition *partition, int64_t timestamp,
     return error;
 }
 
-/* Version 0 returns a list of offsets, newest first, from which a consumer can start.  Kafka 3 lists segment
- * boundaries.  This list has the exact offset, and then the start of the log if the client wants more. */
+/* Version 0 returns a list of offsets, newest first, from which a consumer can start. Kafka 3 lists
+ * segment boundaries. This list has the exact offset, followed by the log start offset if the client wants
+ * more than one. */
 static int16_t list_old_style(struct call *call, struct partition *partition,
                               const struct list_offsets_request_partition *want,
                               struct list_offsets_response_partition_response *ret)
@@ -196,7 +199,7 @@ static void answer_partition_offset(struct call *call, const struct list_offsets
     partition_unref(partition);
 }
 
-/* A partition asked for twice is answered once, with an error. */
+/* A partition that the request names twice gets one entry, with an error. */
 static bool answer_topic(struct call *call, const struct list_offsets_request_topic *topic,
                          struct list_offsets_response_topic_response *ret)
 {

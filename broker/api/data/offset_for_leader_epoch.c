@@ -1,4 +1,4 @@
-/* OffsetForLeaderEpoch: where an epoch ended, so that clients notice a log that was cut. */
+/* OffsetForLeaderEpoch: returns the end offset of a leader epoch, so that clients can detect truncation. */
 #include "broker/request/call_access.h"
 #include "broker/request/handlers.h"
 #include "protocol/error_codes.h"
@@ -27,7 +27,7 @@ answer_epoch_end(struct call *call, enum acl_operation operation, struct str top
     else if (error == KAFKA_NONE)
         log_epoch_end(log, want->leader_epoch, epoch, &ret->leader_epoch, &ret->end_offset);
     if (error == KAFKA_NONE &&
-        partition_leader_epoch(partition) != epoch) { /* it may be a follower's log now */
+        partition_leader_epoch(partition) != epoch) { /* this broker may have become a follower */
         error = KAFKA_NOT_LEADER_OR_FOLLOWER;
         ret->leader_epoch = -1;
         ret->end_offset = -1;

@@ -1,10 +1,14 @@
-/* Produce: record batches into partitions' logs, answered in the durability the client asked for.
+/* Produce: appends record batches to the partitions' logs, and responds once they are as durable as the
+ * client requested.
  *
- * The request is decoded in the read buffer; batches are appended before that is used again, together with
- * others that came with them (produce_round.c).  What outlives it copies what it needs: answers that wait for
- * other replicas or the disk, batches whose append may block (the topic wants another codec, or the log's
- * file is closed), which a worker appends while the connection's next request waits, those that open a
- * transaction (produce_txn.c), and those whose partition is on its way to another log directory. */
+ * The request is decoded in the read buffer. Its batches are appended before that buffer is reused,
+ * together with the batches of other requests from the same receive (produce_round.c). These cases outlive
+ * the buffer and copy what they need:
+ * - a response that waits for replication or for the disk;
+ * - a batch whose append may block, because the topic requires another codec or the log's file is closed;
+ *   a worker appends it while the connection's next request waits;
+ * - a batch that opens a transaction (produce_txn.c);
+ * - a batch whose partition is moving to another log directory. */
 #include "broker/api/data/produce.h"
 #include "broker/api/data/produce_outcome.h"
 #include "broker/api/data/produce_round.h"
@@ -29,7 +33,8 @@ struct produce_promise {
     struct partition *partition;
 };
 
-/* What belongs to the request, not to the log: exactly one batch of magic 2, no zstd below version 7. */
+/* Checks the rules of the request, as opposed to those of the log: exactly one batch with magic 2, and no
+ * zstd before version 7. */
 static int16_t check_produce_records(const struct wire_records *records, int16_t version)
 {
     struct record_batch_info info;
@@ -38,12 +43,12 @@ static int16_t check_produce_records(const struct wire_records *records, int16_t
     if (records->at == NULL || records->length == 0)
         return KAFKA_INVALID_RECORD;
     status = record_batch_read_header(records->at, records->length, &info);
-    if (status == PST_UNSUPPORTED) /* an old magic, or one that never was */
+    if (status == PST_UNSUPPORTED) /* an old or unknown magic */
         return info.magic < RECORD_BATCH_MAGIC ? KAFKA_INVALID_RECORD : KAFKA_CORRUPT_MESSAGE;
     if (status == PST_CORRUPT)
         return KAFKA_CORRUPT_MESSAGE;
     if (status == PST_TRUNCATED || info.size_bytes != records->length)
-        return KAFKA_INVALID_RECORD; /* no whole batch, or more than one */
+        return KAFKA_INVALID_RECORD; /* an incomplete batch, or more than one */
     if ((info.attributes & RECORD_BATCH_CODEC_MASK) == COMPRESS_ZSTD && version < 7)
         return KAFKA_UNSUPPORTED_COMPRESSION_TYPE;
     return KAFKA_NONE;
@@ -66,7 +71,7 @@ void produce_set_error(partition_produce_response *response, int16_t error)
 
 static void finish_produce(struct call *call);
 
-/* Thread: a worker, or the loop when nothing had to be waited for. */
+/* Thread: a worker, or the loop if there was nothing to wait for. */
 static void promise_ended(struct partition_promise *ended, int16_t error)
 {
     struct produce_promise *promise = CONTAINER_OF(ended, struct produce_promise, promise);
@@ -79,7 +84,8 @@ static void promise_ended(struct partition_promise *ended, int16_t error)
         call_on_loop(produce->call, finish_produce);
 }
 
-/* Takes over the reference to the partition. */
+/* Adds a pending ack and takes over the reference to the partition. Returns false, leaving the reference
+ * with the caller, if memory runs out. */
 static bool await_safety(struct produce *produce, struct partition *partition,
                          const struct partition_promise *wanted, partition_produce_response *response)
 {
@@ -97,8 +103,8 @@ static bool await_safety(struct produce *produce, struct partition *partition,
     return true;
 }
 
-/* One batch has been through the log: fills its response, and waits until it is as safe as was asked for.
- * Takes over the reference to the partition. */
+/* Fills the response of a batch after its append, and adds a pending ack if the batch is not yet as
+ * durable as requested. Takes over the reference to the partition. */
 static void settle_produced(struct produce *produce, struct partition *partition,
                             const struct log_append *append, partition_produce_response *response)
 {
@@ -115,7 +121,7 @@ static void settle_produced(struct produce *produce, struct partition *partition
     partition_unref(partition);
 }
 
-/* Keeps the batch for another thread.  Takes over the reference to the partition. */
+/* Copies the batch for another thread to append. Takes over the reference to the partition. */
 static void append_later(struct produce *produce, struct produce_delayed **list, struct partition *partition,
                          const struct log_append *append, partition_produce_response *response)
 {
@@ -123,7 +129,7 @@ static void append_later(struct produce *produce, struct produce_delayed **list,
     struct produce_delayed *delayed = arena_alloc(arena, sizeof *delayed);
     uint8_t *copy = arena_alloc(arena, append->size_bytes);
 
-    if (delayed == NULL || copy == NULL) { /* clients try again */
+    if (delayed == NULL || copy == NULL) { /* clients retry this error */
         produce_set_error(response, KAFKA_NOT_ENOUGH_REPLICAS);
         partition_unref(partition);
         return;
@@ -155,7 +161,7 @@ void produce_append_delayed(struct produce *produce, struct produce_delayed *fir
     }
 }
 
-/* Thread: a worker.  The call is its alone: nothing of the connection overtakes it. */
+/* Thread: a worker. The call is exclusive, so no later request of the connection overtakes it. */
 static void append_delayed(struct call *call)
 {
     struct produce *produce = call->state;
@@ -213,7 +219,8 @@ static void append_partition(struct produce *produce, struct str topic,
     struct log_append append = {
         .origin = APPEND_FROM_CLIENT,
         .leader_epoch = PARTITION_ANY_EPOCH,
-        .bytes = (uint8_t *)(uintptr_t)data->records.at, /* API_IN_PLACE: the read buffer is ours to patch */
+        /* API_IN_PLACE: the append may modify the read buffer */
+        .bytes = (uint8_t *)(uintptr_t)data->records.at,
         .size_bytes = (uint32_t)data->records.length,
     };
     struct partition *partition = NULL;
@@ -239,7 +246,7 @@ static void append_partition(struct produce *produce, struct str topic,
     }
 }
 
-/* `refusal`: what is wrong with the whole request. */
+/* `refusal` is an error that applies to the whole request, or KAFKA_NONE. */
 static bool append_topic(struct produce *produce, const struct produce_request_topic_produce_data *data,
                          int16_t refusal, struct produce_response_topic_produce_response *response)
 {
@@ -352,7 +359,7 @@ void produce_end_all(struct produce *first)
         next = produce->next;
         produce->next = NULL;
         if ((atomic_load(&produce->promises_open) > 1 || is_delayed(produce)) && !keep_names(produce)) {
-            /* Out of memory with work under way: that ends before the call does. */
+            /* Out of memory. The call fails, but only after the work in progress has finished. */
             produce->failed = true;
             produce->acks = 0;
         }
@@ -385,7 +392,7 @@ void api_handle_produce(struct call *call)
     for (int32_t i = 0; i < request->topic_data_count; i++) {
         if (!append_topic(produce, &request->topic_data[i], refusal, &produce->response.responses[i])) {
             produce->failed = true;
-            produce->acks = 0; /* the answer would lie: close instead */
+            produce->acks = 0; /* the response would be wrong, so close the connection instead */
             break;
         }
     }

@@ -1,4 +1,4 @@
-/* What the files of the Produce handler share. */
+/* Declarations shared by the files of the Produce handler. */
 #ifndef PENSTOCK_BROKER_API_DATA_PRODUCE_H
 #define PENSTOCK_BROKER_API_DATA_PRODUCE_H
 
@@ -9,19 +9,23 @@
 
 typedef struct produce_response_partition_produce_response partition_produce_response;
 
-/* An answer that may not be complete when the request has been read through. */
+/* A Produce request and its response, which may still be incomplete after the request has been processed. */
 struct produce {
     struct call *call;
-    struct produce *next; /* of the same round; of those that are delayed: begins when this one has ended */
+    /* the next request of the round; or the next delayed request, which starts when this one ends */
+    struct produce *next;
     struct produce_response response;
-    _Atomic unsigned promises_open; /* last one out answers; 1 is held while the request is being worked on */
-    struct produce_delayed *unverified; /* they open a transaction in their partition (produce_txn.c) */
-    struct produce_delayed *delayed;    /* left to a worker; newest first */
-    struct produce_delayed *moving;     /* their partition is on its way to another log directory */
-    struct str txn_id;                  /* in the read buffer: gone when the request has been read through */
-    int32_t timeout_ms;                 /* for other replicas */
+    /* pending acks, plus 1 while the request is being processed; the thread that reaches 0 responds */
+    _Atomic unsigned promises_open;
+    /* batches that open a transaction in their partition (produce_txn.c) */
+    struct produce_delayed *unverified;
+    struct produce_delayed *delayed; /* batches for a worker to append; newest first */
+    struct produce_delayed *moving;  /* batches whose partition is moving to another log directory */
+    /* in the read buffer; valid only until the round ends, unless copied */
+    struct str txn_id;
+    int32_t timeout_ms; /* how long to wait for replication */
     int16_t acks;
-    bool failed; /* some partition has an error */
+    bool failed; /* memory ran out, so the response is incomplete and the call fails */
 };
 
 /* A batch whose append is left to another thread. */
@@ -29,23 +33,24 @@ struct produce_delayed {
     struct produce_delayed *next;
     struct log_append append;
     partition_produce_response *response;
-    struct partition *partition; /* a reference; NULL while a coordinator is asked */
-    struct uuid topic_id;        /* then these two say which one it is */
+    struct partition *partition; /* a reference; NULL during verification by the coordinator */
+    struct uuid topic_id;        /* with `index`, identifies the partition during verification */
     int32_t index;
 };
 
-/* A batch has been offered to the log: fills its response, or keeps the batch for later.  Takes over the
- * reference to the partition. */
+/* Takes the result of an append attempt: fills the batch's response, or keeps the batch for later. Takes
+ * over the reference to the partition. */
 void produce_take_outcome(struct produce *produce, struct partition *partition,
                           const struct log_append *append, partition_produce_response *response);
-/* Answers the requests, linked by `next`, whose batches have all been offered; or sees to it that what is
- * left to do is done, one request after the other.  Loop thread. */
+/* Finishes the requests, linked by `next`, after an append has been attempted for each of their batches.
+ * Complete requests get their response; delayed ones continue one after the other. Loop thread. */
 void produce_end_all(struct produce *first);
 void produce_set_error(partition_produce_response *response, int16_t error);
-/* Appends them in order and settles them.  Thread: any but the loop's; the call is its alone. */
+/* Appends the batches in order and fills their responses. May block: any thread but a loop, with exclusive
+ * use of the call. */
 void produce_append_delayed(struct produce *produce, struct produce_delayed *first);
-/* Goes on with what is left to do, and answers when that is nothing.  Any thread; the call belongs to others
- * afterwards. */
+/* Starts the request's next outstanding step, or responds if there is none. Any thread; the caller must
+ * not touch the call afterwards. */
 void produce_go_on(struct produce *produce);
 
 #endif

@@ -7,11 +7,12 @@
 
 #include <inttypes.h>
 
-#define ERRORS_SHOWN_MAX       3 /* record errors that the text for people repeats */
+#define ERRORS_SHOWN_MAX       3 /* record errors that are repeated in the error message */
 #define TYPE_ERRORS_MAX        1000
 #define INVALID_TIMESTAMP_TEXT "One or more records have been rejected due to invalid timestamp"
 
-/* Which records were refused and why, in Kafka's words: its clients tell them from their neighbours. */
+/* Lists the rejected records with Kafka's messages. Clients use the list to tell them from the other
+ * records of the batch. */
 static void set_record_errors(struct arena *arena, const struct partition *partition,
                               const struct log_append *append, partition_produce_response *response)
 {
@@ -60,7 +61,7 @@ static bool has_append_time(const struct log_append *append)
            (info.attributes & RECORD_BATCH_LOG_APPEND_TIME) != 0;
 }
 
-/* The timestamp type belongs to the batch, yet Kafka complains of each record. */
+/* The timestamp type is a property of the batch, but Kafka reports an error for each record. */
 static void set_type_errors(struct arena *arena, const struct log_append *append,
                             partition_produce_response *response)
 {
@@ -108,7 +109,7 @@ void produce_set_outcome(struct arena *arena, const struct partition *partition,
         set_type_errors(arena, append, response);
 }
 
-/* ---- who leads instead ---- */
+/* ---- leader hints ---- */
 
 #define LEADERS_NAMED_FROM 10
 

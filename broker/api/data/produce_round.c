@@ -4,11 +4,11 @@
 
 #include <stdlib.h>
 
-#define GROUPS_MAX  8u  /* partitions whose batches are waiting */
-#define BATCHES_MAX 16u /* of one partition: what the log appends under one lock */
+#define GROUPS_MAX  8u  /* partitions that can have queued batches at a time */
+#define BATCHES_MAX 16u /* per partition: as many as the log appends under one lock */
 
 struct group {
-    struct partition *partition; /* each batch has a reference */
+    struct partition *partition; /* each batch holds a reference */
     unsigned count;
     struct log_append appends[BATCHES_MAX];
     struct produce *from[BATCHES_MAX];
@@ -18,7 +18,7 @@ struct group {
 struct produce_round {
     struct produce *first;
     struct produce *last;
-    bool put_off; /* some batch is kept for later: none after it may overtake it */
+    bool put_off; /* a batch was deferred, and no later batch may overtake it */
     struct group groups[GROUPS_MAX];
 };
 
@@ -90,5 +90,5 @@ void produce_round_end(struct api_loop *api_loop)
     const struct produce_round *round = api_loop->produces;
 
     if (round != NULL && round->first != NULL)
-        call_work(round->first->call, append_all); /* a round is one connection's */
+        call_work(round->first->call, append_all); /* all requests of a round are from one connection */
 }

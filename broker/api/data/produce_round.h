@@ -1,8 +1,8 @@
-/* The Produce requests that came in one receive.  Batches of the same partition are appended together, which
- * saves locks and writes; then the requests are answered.
+/* A round is the Produce requests that arrived in one receive. Their batches for the same partition are
+ * appended together, which saves locking and writes; the responses follow.
  *
- * Owner: a loop.  A round begins with the first request and ends when all frames have been offered; the
- * requests' bytes stay in place until then. */
+ * Owner: a loop. A round starts with the first request and ends when all received frames have been
+ * dispatched. The requests' bytes stay in place until then. */
 #ifndef PENSTOCK_BROKER_API_DATA_PRODUCE_ROUND_H
 #define PENSTOCK_BROKER_API_DATA_PRODUCE_ROUND_H
 
@@ -11,10 +11,10 @@
 struct api_loop;
 struct produce_round;
 
-/* False: out of memory, and the request does not take part. */
+/* Adds the request to the round. Returns false if memory runs out. */
 bool produce_round_join(struct api_loop *api_loop, struct produce *produce);
-/* Takes over the reference to the partition.  The outcome arrives by produce_take_outcome, at the end of the
- * round at the latest. */
+/* Queues a batch and takes over the reference to the partition. produce_take_outcome receives the result,
+ * at the latest when the round ends. */
 void produce_round_add(struct api_loop *api_loop, struct produce *produce, struct partition *partition,
                        const struct log_append *append, partition_produce_response *response);
 /* Ends the round, if there is one. */

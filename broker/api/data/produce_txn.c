@@ -6,8 +6,9 @@
 #include "protocol/error_codes.h"
 #include "protocol/record_batch.h"
 
-#define VERSION_OF_ABORTABLE 11 /* from here on clients know TRANSACTION_ABORTABLE */
-#define VERSION_OF_ADDING    12 /* ... and leave adding partitions to us (transaction.version 2) */
+#define VERSION_OF_ABORTABLE 11 /* from this version on, clients know TRANSACTION_ABORTABLE */
+/* from this version on, the broker adds the partitions (transaction.version 2) */
+#define VERSION_OF_ADDING    12
 
 static bool has_txn_batch(const void *bytes, size_t length, struct record_batch_info *ret)
 {
@@ -60,18 +61,19 @@ int16_t produce_check_txn(const struct call *call, struct partition *partition, 
     append->txn_verified = call->version < VERSION_OF_ADDING &&
                            !OPTION_NOW(call->env->options, transaction_partition_verification_enable);
     append->txn_version = call->version < VERSION_OF_ADDING ? 0 : TXN_VERSION_EPOCHS;
-    /* The guard counts markers in this leader's log.  After a truncation the same count could mean others. */
+    /* The guard counts markers in this leader's log. After a truncation, the same count could mean
+     * different markers. */
     append->leader_epoch = partition_leader_epoch(partition);
     log = partition_enter(partition, &visit);
     if (log == NULL)
         return KAFKA_KAFKA_STORAGE_ERROR;
     if (call->version < VERSION_OF_ADDING &&
-        call->env->peers != NULL) /* the answer may come after a marker */
+        call->env->peers != NULL) /* a marker may overtake the coordinator's response */
         append->txn_guard = log_txn_guard(log, batch.producer_id);
     state = log_txn_of(log, batch.producer_id, batch.producer_epoch);
     partition_leave(partition, visit);
     switch (state) {
-    case LOG_TXN_OPEN: /* a marker may still be faster: then the log refuses what is not verified */
+    case LOG_TXN_OPEN: /* a marker may still arrive first; the log then rejects the unverified batch */
         break;
     case LOG_TXN_NONE:
         *ret_asks = !append->txn_verified;
@@ -82,14 +84,15 @@ int16_t produce_check_txn(const struct call *call, struct partition *partition, 
     return KAFKA_NONE;
 }
 
-/* ---- the way to the coordinator and back ---- */
+/* ---- verification by the coordinator ---- */
 
 struct verification {
     struct txn_question question;
     struct produce *produce;
 };
 
-/* In words the client knows, and such that it tries again when that can help: true then. */
+/* Sets an error that the client's version knows, and a retriable one if a retry can help. Returns true in
+ * that case. */
 static bool refuse_unverified(const struct call *call, int16_t error, partition_produce_response *response)
 {
     bool again = error == KAFKA_NETWORK_EXCEPTION || error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
@@ -111,7 +114,8 @@ static bool refuse_unverified(const struct call *call, int16_t error, partition_
     return again || error == KAFKA_CONCURRENT_TRANSACTIONS;
 }
 
-/* Whoever deletes a partition waits for all references: nobody may keep one while another broker is asked. */
+/* Deleting a partition waits for all its references, so none may be held while a request to another broker
+ * is in flight. */
 static void let_partitions_go(struct produce_delayed *first)
 {
     for (struct produce_delayed *d = first; d != NULL; d = d->next) {
@@ -120,7 +124,7 @@ static void let_partitions_go(struct produce_delayed *first)
     }
 }
 
-/* Those of the same producer after it must not be taken first. */
+/* Keeps the log from accepting later batches of this producer before the retry of this one. */
 static void await(struct partition *partition, const struct log_append *append)
 {
     unsigned visit;
@@ -132,7 +136,7 @@ static void await(struct partition *partition, const struct log_append *append)
     partition_leave(partition, visit);
 }
 
-/* Leaves out what was refused.  Returns the others, which may be appended. */
+/* Sets the errors of the rejected batches and returns the others, which may be appended. */
 static struct produce_delayed *take_verified(struct produce *produce,
                                              const struct txn_partitions_wanted *wanted, int16_t error)
 {
@@ -163,8 +167,8 @@ static struct produce_delayed *take_verified(struct produce *produce,
     return good;
 }
 
-/* Thread: the coordinator's; the loop when there is none; the peers' when it is elsewhere, and then a worker
- * has to append. */
+/* Thread: the local coordinator's, the loop if there is no coordinator, or the peers' if the coordinator
+ * is remote. In the last case a worker has to do the append. */
 static void produce_verified(struct txn_question *question, int16_t error)
 {
     struct produce *produce = CONTAINER_OF(question, struct verification, question)->produce;
@@ -222,7 +226,8 @@ void produce_verify_txn(struct produce *produce)
 {
     struct verification *verification = verification_new(produce);
 
-    if (verification == NULL) { /* the answer would have to say why, and there is no memory for that */
+    /* out of memory: fail the call, because even the error messages would need memory */
+    if (verification == NULL) {
         for (struct produce_delayed *d = produce->unverified; d != NULL; d = d->next)
             partition_unref(d->partition);
         produce->unverified = NULL;

@@ -1,4 +1,4 @@
-/* ConsumerGroupHeartbeat, ConsumerGroupDescribe: groups with the consumer protocol (KIP-848). */
+/* ConsumerGroupHeartbeat, ConsumerGroupDescribe: groups that use the consumer protocol (KIP-848). */
 #include "broker/group/consumer/consumer.h"
 #include "broker/request/call_access.h"
 #include "broker/request/coordinator_call.h"
@@ -15,7 +15,8 @@ static void refuse_consumer_heartbeat(struct call *call, int16_t error)
     call_respond(call, &response);
 }
 
-/* The names a member subscribes to; what a pattern matches is left out where it is matched. */
+/* Authorizes the topic names that a member subscribes to. Topics that match a pattern are filtered where
+ * the pattern is resolved. */
 static int16_t authorize_subscription(const struct call *call)
 {
     const struct consumer_group_heartbeat_request *request = call->request;
@@ -65,7 +66,7 @@ static void consumer_describe_refused(struct call_series *series, int16_t error)
     group->error_message = str_of(kafka_error_text(group->error_code));
 }
 
-/* Whether the caller may know of all topics of the assignment. */
+/* Returns true if the principal may describe every topic in the assignment. */
 static bool may_see_assignment(const struct call *call,
                                const struct consumer_group_describe_response_assignment *assignment)
 {

@@ -1,5 +1,5 @@
-/* FindCoordinator: who leads the partition that keeps the state of a group or transactional id.  The first
- * request for one creates the topic. */
+/* FindCoordinator: returns the leader of the partition that holds the state of a group or transactional
+ * id. The first request creates the coordinator's topic. */
 #include "broker/coordinator/coordinator.h"
 #include "broker/group/core/table.h"
 #include "broker/options/options.h"
@@ -22,7 +22,7 @@ static const struct metadata_topic *topic_of_type(const struct metadata_image *i
                                key_type == KEY_GROUP ? STR_LITERAL(OFFSETS_TOPIC) : STR_LITERAL(TXN_TOPIC));
 }
 
-/* Whether the caller may know who looks after the group or transactional id. */
+/* Finding a coordinator requires DESCRIBE on the group or transactional id. */
 static int16_t authorize_key(const struct call *call, struct str key, int8_t key_type)
 {
     if (key_type != KEY_GROUP && key_type != KEY_TRANSACTION)
@@ -30,7 +30,7 @@ static int16_t authorize_key(const struct call *call, struct str key, int8_t key
     return call_authorize(call, ACL_DESCRIBE, key_type == KEY_GROUP ? ACL_GROUP : ACL_TXN_ID, key);
 }
 
-/* Where the coordinator is reached; NULL, and why not. */
+/* Returns the coordinator's endpoint, or NULL with the reason in *ret_text. */
 static const struct metadata_endpoint *find_endpoint(const struct call *call,
                                                      const struct metadata_image *image,
                                                      const struct metadata_topic *topic, struct str key,
@@ -128,8 +128,8 @@ struct creation {
     struct metadata_config configs[CONFIGS_MAX];
 };
 
-/* Another request may have created the topic meanwhile, which is no error; nor are too few brokers: clients
- * ask again. */
+/* Another request may have created the topic meanwhile, which is not an error. After any other failure,
+ * such as too few brokers, the client retries. */
 static void answer_created_coordinator(struct metadata_intent *intent)
 {
     const struct creation *creation = CONTAINER_OF(intent, struct creation, intent);
@@ -142,7 +142,7 @@ static void answer_created_coordinator(struct metadata_intent *intent)
     respond_coordinators(creation->call);
 }
 
-/* Thread: control.  The first of the configs is set here. */
+/* Thread: control. configs[0] is a placeholder, which is replaced with segment.bytes. */
 static void create_topic(struct call *call, struct str name, int64_t partition_count,
                          int64_t replication_factor, int64_t segment_bytes,
                          const struct metadata_config *configs, unsigned config_count)
@@ -199,8 +199,9 @@ static void create_txn_topic(struct call *call)
                  options->transaction_state_log_segment_bytes, configs, sizeof configs / sizeof configs[0]);
 }
 
-/* Whether a coordinator is asked for that has no topic yet, by somebody who may know of it.  The image
- * has the topic while its logs are still being made; whoever asks then waits on the control thread, too. */
+/* Returns true if an authorized client looks for a coordinator whose topic is not ready. The image already
+ * has the topic while its logs are being created; a request that arrives then also waits on the control
+ * thread. */
 static bool needs_topic(struct call *call)
 {
     const struct find_coordinator_request *request = call->request;

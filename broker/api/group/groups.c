@@ -1,5 +1,5 @@
-/* JoinGroup, SyncGroup, Heartbeat, LeaveGroup: members at work.  What is answered when the coordinator
- * refuses. */
+/* JoinGroup, SyncGroup, Heartbeat, LeaveGroup. The handlers pass the request to the coordinator, and build
+ * the response themselves only for errors. */
 #include "broker/group/group_requests.h"
 #include "broker/request/coordinator_call.h"
 #include "broker/request/handlers.h"

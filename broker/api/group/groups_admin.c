@@ -1,4 +1,4 @@
-/* DescribeGroups, ListGroups, DeleteGroups: groups as administrators see them.  Each asks several shards. */
+/* DescribeGroups, ListGroups, DeleteGroups. Each request may involve several shards. */
 #include "broker/group/group_requests.h"
 #include "broker/request/call_access.h"
 #include "broker/request/coordinator_call.h"
@@ -105,7 +105,8 @@ static void delete_end(struct call_series *series)
     call_respond(series->call, response);
 }
 
-/* A group named twice is deleted, and answered, once.  False: out of memory. */
+/* Removes duplicates, so that a group named twice is deleted once and gets one result. Returns false if
+ * memory runs out. */
 static bool take_out_repeated(struct call *call)
 {
     struct delete_groups_request *request = call->request;
@@ -140,10 +141,10 @@ void api_handle_delete_groups(struct call *call)
         group_series_begin(call, &kind, request->groups_names_count, response);
 }
 
-/* ---- ListGroups: every partition, then all in one list ---- */
+/* ---- ListGroups: queries every shard, then merges the lists ---- */
 
 struct listing {
-    struct list_groups_response *parts; /* by index */
+    struct list_groups_response *parts; /* one per shard */
     int16_t error;
 };
 
@@ -157,7 +158,7 @@ static void list_groups_refused(struct call_series *series, int16_t error)
 {
     struct listing *listing = series->response;
 
-    if (error != KAFKA_NOT_COORDINATOR) /* others answer for their groups */
+    if (error != KAFKA_NOT_COORDINATOR) /* other brokers list their own groups */
         listing->error = error;
 }
 

@@ -1,4 +1,4 @@
-/* OffsetCommit, OffsetFetch, OffsetDelete: what groups have read. */
+/* OffsetCommit, OffsetFetch, OffsetDelete: the committed offsets of groups. */
 #include "broker/group/core/offset_requests.h"
 #include "broker/request/call_access.h"
 #include "broker/request/coordinator_call.h"
@@ -10,12 +10,12 @@
 #include "msg/offset_delete.h"
 #include "msg/offset_fetch.h"
 
-/* Topics that the caller may not use are taken out of a request before the coordinator sees it, and get their
- * error in the answer.  call_sort_topics has put them after the others. */
+/* Unauthorized topics are removed from a request before the coordinator sees it, and get their error in
+ * the response. call_sort_topics moves them behind the other topics. */
 
 /* ---- OffsetCommit ---- */
 
-/* Adds the request's topics up to number `end`, with the error at each partition. */
+/* Adds the request's topics up to index `end`, with the error on each partition. */
 static bool add_commit_errors(struct call *call, struct offset_commit_response *response, int32_t end,
                               int16_t error)
 {
@@ -67,7 +67,7 @@ static void answer_commit(struct call *call, const void *answer)
         arena_array(call->arena, (size_t)request->topics_count, sizeof *topics);
 
     if (topics == NULL)
-        return; /* without an answer the connection closes */
+        return; /* without a response, the connection closes */
     if (response.topics_count > 0)
         memcpy(topics, response.topics, (size_t)response.topics_count * sizeof *topics);
     response.topics = topics;
@@ -125,7 +125,7 @@ static void answer_delete(struct call *call, const void *answer)
         arena_array(call->arena, (size_t)request->topics_count, sizeof *topics);
 
     if (topics == NULL)
-        return; /* without an answer the connection closes */
+        return; /* without a response, the connection closes */
     if (response.topics_count > 0)
         memcpy(topics, response.topics, (size_t)response.topics_count * sizeof *topics);
     response.topics = topics;
@@ -162,7 +162,7 @@ void api_handle_offset_delete(struct call *call)
     group_call_in_part(call, request->group_id, offset_delete, part, answer_delete, refuse_delete);
 }
 
-/* ---- OffsetFetch: one group before version 8, several since; the coordinator knows the newer form ---- */
+/* ---- OffsetFetch: one group before version 8, then several; the coordinator uses the newer form ---- */
 
 #define VERSION_OF_GROUPS 8
 
@@ -170,8 +170,8 @@ typedef struct offset_fetch_request_group wanted_group;
 typedef struct offset_fetch_response_group fetched_group;
 
 struct offset_fetching {
-    struct offsets_wanted here; /* for the current request */
-    wanted_group allowed;       /* the topics of the current group that the caller may know of */
+    struct offsets_wanted here; /* the body of the current shard request */
+    wanted_group allowed;       /* the current group, with only the topics that the principal may describe */
     wanted_group *wanted;
     fetched_group *fetched;
 };
@@ -191,8 +191,8 @@ static void fetch_prepare(struct call_series *series)
     series->id = fetching->allowed.group_id;
 }
 
-/* Consumers before 3.9 do not expect COORDINATOR_NOT_AVAILABLE from a coordinator that is there; after the
- * other they ask again, too. */
+/* Consumers before 3.9 do not expect COORDINATOR_NOT_AVAILABLE from a coordinator that exists.
+ * NOT_COORDINATOR makes them retry. */
 static void fetch_refused(struct call_series *series, int16_t error)
 {
     const struct offset_fetching *fetching = series->response;
@@ -203,7 +203,7 @@ static void fetch_refused(struct call_series *series, int16_t error)
         (fetched_group){.group_id = fetching->wanted[series->index].group_id, .error_code = error};
 }
 
-/* Adds the topics that the coordinator was not asked for.  False: out of memory. */
+/* Adds the unauthorized topics, which the coordinator did not see. Returns false if memory runs out. */
 static bool add_refused_topics(struct call *call, const wanted_group *wanted, int32_t allowed,
                                fetched_group *group)
 {
@@ -235,7 +235,7 @@ static bool add_refused_topics(struct call *call, const wanted_group *wanted, in
     return true;
 }
 
-/* All topics were asked for: those that the caller may not know of are left out. */
+/* If the request is for all topics, the ones that the principal may not describe are omitted. */
 static void fetch_answered(struct call_series *series, const void *response)
 {
     const struct offset_fetching *fetching = series->response;
@@ -253,7 +253,7 @@ static void fetch_answered(struct call_series *series, const void *response)
         fetch_refused(series, KAFKA_UNKNOWN_SERVER_ERROR);
 }
 
-/* Before version 2 an error has no place but at each partition. */
+/* Before version 2 there is no top-level error code, so each partition carries the error. */
 static bool fill_errors(struct call *call, const wanted_group *wanted, int16_t error,
                         struct offset_fetch_response *response)
 {

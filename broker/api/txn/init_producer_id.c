@@ -1,5 +1,5 @@
-/* InitProducerId: a producer id of its own for an idempotent producer; for a transactional one what the
- * coordinator says. */
+/* InitProducerId. An idempotent producer gets a new producer id; a transactional producer gets the id and
+ * epoch from its coordinator. */
 #include "broker/request/call_access.h"
 #include "broker/request/coordinator_call.h"
 #include "broker/request/handlers.h"
@@ -9,7 +9,7 @@
 
 #include "msg/init_producer_id.h"
 
-#define VERSION_OF_FENCED 4 /* clients before know only INVALID_PRODUCER_EPOCH */
+#define VERSION_OF_FENCED 4 /* older clients know only INVALID_PRODUCER_EPOCH */
 
 static void respond_producer_id(struct call *call, int16_t error, int64_t producer_id, int16_t epoch)
 {
@@ -28,7 +28,7 @@ static void refuse_producer_id(struct call *call, int16_t error)
     respond_producer_id(call, error, -1, -1);
 }
 
-/* Where a new id is needed and none is left, the client is told to try again. */
+/* If a new id is needed and none is left, the client gets a retriable error. */
 static void serve_producer_id(struct call *call)
 {
     const struct init_producer_id_request *request = call->request;
@@ -80,7 +80,7 @@ static int16_t check_init(const struct call *call)
                         : KAFKA_NONE;
     int16_t refusal;
 
-    if (!str_is_null(id)) /* txn_call asks, too */
+    if (!str_is_null(id)) /* txn_call authorizes a valid request */
         return error == KAFKA_NONE ? KAFKA_NONE : call_first_error(call, id, error);
     refusal = call_authorize_idempotence(call);
     return refusal != KAFKA_NONE ? refusal : error;
@@ -94,6 +94,6 @@ void api_handle_init_producer_id(struct call *call)
         refuse_producer_id(call, error);
     else if (call->env->peers != NULL || producer_ids_are_left(call->env->producer_ids))
         serve_producer_id(call);
-    else /* alone, a block is one local write away */
+    else /* a standalone broker gets a new block of ids with one local write */
         call_on_control(call, refill);
 }

@@ -1,8 +1,8 @@
-/* TxnOffsetCommit: offsets of a group that a transaction decides about.
+/* TxnOffsetCommit: commits a group's offsets as part of a transaction.
  *
- * First the transaction coordinator says whether the group's partition is in the transaction, or puts it
- * there; one in this process passes the commit on to the group coordinator on its own thread, so that it
- * arrives before the transaction's marker. */
+ * First the transaction coordinator verifies that the group's partition is in the transaction, or adds it.
+ * A local transaction coordinator then passes the commit to the group coordinator from its own thread, so
+ * that the commit arrives before the transaction's marker. */
 #include "broker/group/core/offset_requests.h"
 #include "broker/group/core/table.h"
 #include "broker/log/log.h"
@@ -19,28 +19,28 @@
 #include "msg/offset_commit.h"
 #include "msg/txn_offset_commit.h"
 
-#define VERSION_OF_LOADING   2 /* clients before fall over COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296) */
+#define VERSION_OF_LOADING   2 /* older clients fail on COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296) */
 #define VERSION_OF_ABORTABLE 4
-#define VERSION_OF_ADDING    5 /* from here on clients leave adding the partition to us */
+#define VERSION_OF_ADDING    5 /* from this version on, the broker adds the partition */
 
 typedef struct txn_offset_commit_response_topic topic_result;
 
 struct txn_commit {
-    struct txn_question question; /* to the coordinator of the transaction */
-    struct shard_request request; /* then to the group's */
+    struct txn_question question; /* first to the transaction coordinator */
+    struct shard_request request; /* then to the group coordinator */
     struct call *call;
-    int32_t partition; /* of the group */
-    int32_t allowed;   /* topics that the caller may read, in front of the others */
+    int32_t partition; /* the group's partition of __consumer_offsets */
+    int32_t allowed;   /* number of topics that the principal may read; they come first */
     struct txn_named_partition named;
     struct offset_commit_request commit;
     struct offset_commit_in_txn in_txn;
     uint32_t txn_guard;
 };
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
-/* An answer with `error` at every partition; those that do not exist, or not for the caller, say so.  Topics
- * without partitions are left out, as Kafka does. */
+/* Builds a response with `error` on every partition, except that unknown and unauthorized partitions get
+ * their own errors. Topics without partitions are omitted, as in Kafka. */
 static bool fill_response(const struct txn_commit *commit, int16_t error,
                           struct txn_offset_commit_response *ret)
 {
@@ -88,7 +88,7 @@ static void refuse_txn_commit(const struct txn_commit *commit, int16_t error)
         error = KAFKA_INVALID_PRODUCER_EPOCH;
     if (error == KAFKA_STALE_MEMBER_EPOCH)
         error = KAFKA_ILLEGAL_GENERATION;
-    if (error == KAFKA_NETWORK_EXCEPTION) /* so that they need not look for the coordinator */
+    if (error == KAFKA_NETWORK_EXCEPTION) /* spares the client a FindCoordinator request */
         error = KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
     if (error == KAFKA_TRANSACTION_ABORTABLE && call->version < VERSION_OF_ABORTABLE)
         error = KAFKA_INVALID_TXN_STATE;
@@ -100,7 +100,7 @@ static void refuse_txn_commit(const struct txn_commit *commit, int16_t error)
         call_fail(call, "out of memory");
 }
 
-/* ---- the group's side ---- */
+/* ---- the group coordinator ---- */
 
 static void committed(struct shard_request *request, const void *answer)
 {
@@ -110,7 +110,7 @@ static void committed(struct shard_request *request, const void *answer)
     int32_t at = 0;
 
     if (!fill_response(commit, KAFKA_NONE, &response))
-        return; /* without an answer the connection closes */
+        return; /* without a response, the connection closes */
     for (int32_t i = 0; i < from->topics_count; i++) {
         for (int32_t k = 0; k < from->topics[i].partitions_count; k++)
             response.topics[at].partitions[k].error_code = from->topics[i].partitions[k].error_code;
@@ -129,7 +129,8 @@ static void commit_sent(struct shard_request *request, int16_t error)
         refuse_txn_commit(commit, error);
 }
 
-/* The request as the group coordinator knows it, without what the caller may not read. */
+/* Converts the request to the OffsetCommit form that the group coordinator takes, without the unauthorized
+ * topics. */
 static bool translate(struct txn_commit *commit)
 {
     struct call *call = commit->call;
@@ -184,7 +185,7 @@ static void commit_txn_offsets(struct txn_commit *commit)
         refuse_txn_commit(commit, error);
 }
 
-/* ---- the transaction's side ---- */
+/* ---- the transaction coordinator ---- */
 
 /* Thread: the transaction coordinator's, or the peers'. */
 static void commit_verified(struct txn_question *question, int16_t error)
@@ -199,8 +200,8 @@ static void commit_verified(struct txn_question *question, int16_t error)
         refuse_txn_commit(commit, error);
 }
 
-/* Where the coordinator may be elsewhere, a marker can overtake its answer.  True: the transaction has
- * offsets in this partition already, and nobody need be asked. */
+/* Takes the transaction guard, because a marker can overtake the response of a remote coordinator. Returns
+ * true if the transaction already has offsets in this partition and needs no verification. */
 static bool begin_guard(struct txn_commit *commit)
 {
     const struct txn_offset_commit_request *request = commit->call->request;

@@ -1,4 +1,4 @@
-/* AddPartitionsToTxn, AddOffsetsToTxn, EndTxn: transactions of a producer. */
+/* AddPartitionsToTxn, AddOffsetsToTxn, EndTxn: the requests of a transactional producer. */
 #include "broker/api/txn/txns_batch.h"
 #include "broker/group/core/table.h"
 #include "broker/options/options.h"
@@ -12,8 +12,8 @@
 #include "msg/add_partitions_to_txn.h"
 #include "msg/end_txn.h"
 
-#define VERSION_OF_FENCED  2 /* clients before know only INVALID_PRODUCER_EPOCH */
-#define VERSION_OF_BATCHES 4 /* from here on it is for brokers */
+#define VERSION_OF_FENCED  2 /* older clients know only INVALID_PRODUCER_EPOCH */
+#define VERSION_OF_BATCHES 4 /* this and later versions are for brokers */
 
 static int16_t error_for(const struct call *call, int16_t error)
 {
@@ -26,7 +26,7 @@ static int16_t error_for(const struct call *call, int16_t error)
 typedef struct add_partitions_to_txn_request_topic wanted_topic;
 typedef struct add_partitions_to_txn_response_topic_result topic_result;
 
-/* KAFKA_NONE, or why no partition of the topic can be written to in a transaction. */
+/* Returns KAFKA_NONE, or the error that keeps all partitions of the topic out of a transaction. */
 static int16_t find_written_topic(const struct call *call, const struct metadata_image *image,
                                   struct str name, const struct metadata_topic **ret)
 {
@@ -40,8 +40,8 @@ static int16_t check_written_partition(const struct metadata_topic *topic, int32
     return index >= 0 && index < topic->partition_count ? KAFKA_NONE : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
-/* One partition that does not exist, or not for the caller, keeps all out.  `image` NULL: every partition
- * gets `error`. */
+/* If one partition is unknown or unauthorized, none is added. If `image` is NULL, every partition gets
+ * `error`. */
 static void answer_partitions(struct call *call, const struct metadata_image *image, int16_t error)
 {
     const struct add_partitions_to_txn_request *request = call->request;
@@ -159,7 +159,8 @@ static void offsets_added(struct call *call)
     answer_offsets(call, KAFKA_NONE);
 }
 
-/* Clients ask before they look for the group's coordinator, which makes the topic when it is missing. */
+/* Clients send this request before they look for the group coordinator, so its topic may not exist yet.
+ * The configured partition count applies then. */
 static int32_t offsets_partition_of(const struct call *call, struct str group_id)
 {
     int32_t count = coordinator_partition_count(call->env->groups);

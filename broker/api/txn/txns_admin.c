@@ -1,4 +1,4 @@
-/* ListTransactions, DescribeTransactions: transactions as administrators see them. */
+/* ListTransactions, DescribeTransactions. */
 #include "broker/request/call_access.h"
 #include "broker/request/coordinator_call.h"
 #include "broker/request/handlers.h"
@@ -72,13 +72,13 @@ void api_handle_describe_transactions(struct call *call)
         txn_series_begin(call, &kind, request->transactional_ids_count, response);
 }
 
-/* ---- ListTransactions: every partition, then all in one list ---- */
+/* ---- ListTransactions: queries every shard, then merges the lists ---- */
 
 typedef struct list_transactions_response_transaction_state listed_txn;
 
 struct listing {
     struct list_transactions_response response;
-    struct list_transactions_response *parts; /* by index */
+    struct list_transactions_response *parts; /* one per shard */
     int32_t part_count;
     struct regex *pattern; /* NULL: every id */
 };
@@ -93,7 +93,7 @@ static void list_txns_refused(struct call_series *series, int16_t error)
 {
     struct listing *listing = series->response;
 
-    if (error != KAFKA_NOT_COORDINATOR) /* others answer for their transactions */
+    if (error != KAFKA_NOT_COORDINATOR) /* other brokers list their own transactions */
         listing->response.error_code = error;
 }
 
@@ -111,7 +111,7 @@ static void free_pattern(void *pattern)
     regex_free(pattern);
 }
 
-/* Thread: a worker, as patterns may take their time. */
+/* Thread: a worker, because matching a pattern may be slow. */
 static void list_all(struct call *call)
 {
     struct listing *listing = call->state;
@@ -162,7 +162,7 @@ static bool fill_unknown_states(struct call *call, struct list_transactions_resp
     return true;
 }
 
-/* False: the call has been answered. */
+/* Returns false if the call has already ended with an error. */
 static bool read_pattern(struct call *call, struct listing *listing)
 {
     const struct list_transactions_request *request = call->request;

@@ -1,5 +1,5 @@
-/* AddPartitionsToTxn from version 4 on: leaders of partitions ask about many transactions at once, for
- * clients that write to them. */
+/* AddPartitionsToTxn version 4 and later: a partition leader adds or verifies partitions for many
+ * transactions at once, on behalf of its producers. */
 #include "broker/api/txn/txns_batch.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/request/lookup.h"
@@ -18,17 +18,17 @@ struct batched_txn {
     struct shard_request request;
     struct txn_partitions_wanted wanted;
     struct txns_batch *batch;
-    int16_t error; /* of all its partitions */
+    int16_t error; /* applies to all its partitions */
 };
 
 struct txns_batch {
     struct call *call;
     struct batched_txn *txns;
     int32_t count;
-    _Atomic unsigned open; /* last one out answers */
+    _Atomic unsigned open; /* outstanding shard requests; the thread that reaches 0 responds */
 };
 
-/* ---- the answer ---- */
+/* ---- the response ---- */
 
 static bool fill_txn_result(struct arena *arena, const asked_txn *asked, const struct batched_txn *txn,
                             txn_result *ret)
@@ -84,7 +84,7 @@ static void leave_txns_batch(struct txns_batch *batch)
         answer_txns_batch(batch);
 }
 
-/* ---- the questions ---- */
+/* ---- the shard requests ---- */
 
 static void batched_txn_sent(struct shard_request *request, int16_t error)
 {
@@ -94,7 +94,7 @@ static void batched_txn_sent(struct shard_request *request, int16_t error)
     leave_txns_batch(txn->batch);
 }
 
-/* One partition that does not exist keeps the others out.  False: out of memory. */
+/* If one partition does not exist, none is added. Returns false if memory runs out. */
 static bool take_txn(struct call *call, const struct metadata_image *image, const asked_txn *asked,
                      struct batched_txn *txn)
 {

@@ -4,7 +4,7 @@
 
 #include "broker/request/call.h"
 
-/* Handles versions from 4 on. */
+/* Handles version 4 and later. */
 void add_partitions_of_txns(struct call *call);
 
 #endif

@@ -1,7 +1,7 @@
-/* WriteTxnMarkers: ends transactions in partitions that this node leads, for a coordinator elsewhere, or for
- * an administrator whose transaction no coordinator knows of.
+/* WriteTxnMarkers: ends transactions in the partitions that this broker leads. The sender is a remote
+ * coordinator, or an administrator who aborts a transaction that no coordinator knows.
  *
- * All markers are written first; the answer leaves when the last of them is safe. */
+ * All markers are written first, and the response is sent when the last of them is durable. */
 #include "broker/coordinator/coordinator.h"
 #include "broker/coordinator/marker.h"
 #include "broker/group/core/offset_requests.h"
@@ -23,22 +23,24 @@ typedef struct write_txn_markers_response_writable_txn_marker_topic_result marke
 struct marking {
     struct call *call;
     struct write_txn_markers_response response;
-    _Atomic unsigned open; /* markers on their way; last one out answers.  1 is held while they are written */
-    bool failed;           /* out of memory */
+    /* pending markers, plus 1 while they are being written; the thread that reaches 0 responds */
+    _Atomic unsigned open;
+    bool failed; /* out of memory */
 };
 
-/* A marker on its way to the replicas, or to the group coordinator, which writes those of its partitions. */
+/* A marker that waits for replication, or for the group coordinator, which writes the markers of its own
+ * partitions. */
 struct sent_marker {
     struct marking *marking;
     marker_result *result;
     struct txn_marker marker;
-    struct partition *partition; /* referenced until the promise has ended */
+    struct partition *partition; /* referenced until the pending ack has ended */
     struct partition_promise promise;
     struct shard_request request;
 };
 
-/* An operator ends a hanging transaction this way.  The markers of other brokers' coordinators are routine.
- */
+/* Audits markers with which an operator ends a hanging transaction. Markers from other brokers'
+ * coordinators are routine and are not logged. */
 static void log_markers(const struct call *call, int64_t producer_id, const marked_topic *topic)
 {
     if (call->env->peers != NULL && call_may(call, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME))
@@ -98,7 +100,7 @@ static void group_marked(struct shard_request *request, int16_t error)
 {
     struct sent_marker *sent = CONTAINER_OF(request, struct sent_marker, request);
 
-    /* who asks looks for partition leaders and knows no group coordinators */
+    /* The sender expects partition leader errors, not group coordinator errors. */
     sent->result->error_code = error == KAFKA_COORDINATOR_NOT_AVAILABLE ||
                                        error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
                                        error == KAFKA_NOT_COORDINATOR
@@ -120,7 +122,7 @@ static void mark_group(struct sent_marker *sent)
         group_marked(&sent->request, error);
 }
 
-/* False: out of memory. */
+/* Returns false if memory runs out. */
 static bool mark_partition(struct marking *marking, const struct txn_marker *marker, struct str topic,
                            marker_result *result)
 {
