@@ -7,8 +7,8 @@
 struct group;
 struct metadata_image;
 
-/* *ret gets the partitions that exist in the image, sorted, in the arena.  It is empty for a group whose
- * members are not consumers.  False: out of memory. */
+/* Sets *ret to the assigned partitions that exist in the image, sorted and allocated in the arena. The set
+ * is empty if the group's members are not consumers. Returns false if memory runs out. */
 bool group_assigned_partitions(const struct group *group, const struct metadata_image *image,
                                struct arena *arena, struct partition_set *ret);
 

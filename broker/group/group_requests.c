@@ -33,7 +33,7 @@ void group_join(struct shard *shard, struct shard_request *request)
     int16_t error = check_join_request(shard, join);
 
     if (error == KAFKA_NONE && group == NULL && join->member_id.length > 0)
-        error = KAFKA_UNKNOWN_MEMBER_ID; /* only a new member may make a group */
+        error = KAFKA_UNKNOWN_MEMBER_ID; /* only a new member may create a group */
     if (error != KAFKA_NONE) {
         classic_refuse_join(shard, request, join->member_id, error);
         return;
@@ -50,9 +50,9 @@ void group_join(struct shard *shard, struct shard_request *request)
     group->protocol->join(shard, group, request);
 }
 
-/* ---- the others need a group that exists ---- */
+/* ---- SyncGroup, Heartbeat, LeaveGroup: the group must exist ---- */
 
-#define SYNC_VERSION_PROTOCOL 5 /* since then members name the protocol they expect */
+#define SYNC_VERSION_PROTOCOL 5 /* from this version on, members name the protocol they expect */
 
 void group_sync(struct shard *shard, struct shard_request *request)
 {

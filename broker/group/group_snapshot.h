@@ -1,6 +1,6 @@
-/* What all groups have committed, for whoever watches over the broker; nobody's permission is asked for.
+/* Access to all groups and their committed offsets, for monitoring. Does no authorization.
  *
- * Thread: one that may block, and no shard's. */
+ * Thread: any that may block, except a shard's. */
 #ifndef PENSTOCK_BROKER_GROUP_GROUP_SNAPSHOT_H
 #define PENSTOCK_BROKER_GROUP_GROUP_SNAPSHOT_H
 
@@ -9,14 +9,15 @@
 struct coordinator;
 struct group;
 
-/* fn sees one group after the other, on the threads of their shards: it must be quick, and must not call the
- * coordinator.  Groups whose partition is being loaded are left out. */
+/* Calls fn for one group after the other, on the thread of the group's shard. fn must be quick and must
+ * not call the coordinator. Groups whose partition is still loading are skipped. */
 void groups_survey_all(struct coordinator *groups, void (*fn)(void *arg, const struct group *group),
                        void *arg);
-/* The same for those of `ids` that there are. */
+/* The same for the groups in `ids` that exist. */
 void groups_survey_named(struct coordinator *groups, const struct str *ids, int32_t count,
                          void (*fn)(void *arg, int32_t index, const struct group *group), void *arg);
-/* For fn.  A topic that a stable group has left keeps its offsets, and nobody will ever read on. */
+/* For use in fn. Returns true if a stable consumer group no longer subscribes to the topic. Its offsets
+ * remain, but no member will advance them. */
 bool group_has_left(const struct group *group, struct str topic);
 
 #endif

@@ -11,7 +11,7 @@
 
 #define CONTROL_COMMIT 1 /* type in the key of a control record; 0 is ABORT */
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static enum pst_status open_group_table(struct shard *shard)
 {
@@ -45,17 +45,17 @@ static void close_group_table(struct shard *shard, int16_t error)
 
 /* ---- replay ---- */
 
-/* The end of a producer's transaction. */
+/* Replays the marker that ends a producer's transaction. */
 static enum pst_status replay_marker(struct shard *shard, const struct record_batch_info *batch,
                                      struct wire_reader *key)
 {
     uint16_t type;
 
-    wire_read_u16(key); /* version; all begin with the type */
+    wire_read_u16(key); /* the version; in all versions the type comes next */
     type = wire_read_u16(key);
     if (key->status != PST_OK)
         return PST_CORRUPT;
-    return type > CONTROL_COMMIT ? PST_OK /* of another kind */
+    return type > CONTROL_COMMIT ? PST_OK /* not a transaction marker */
                                  : txn_offsets_settle(shard, batch->producer_id, type == CONTROL_COMMIT);
 }
 
@@ -94,7 +94,7 @@ static enum pst_status replay_group_record(struct shard *shard, const struct rec
     return status == PST_OK && key.status != PST_OK ? PST_CORRUPT : status;
 }
 
-/* What was read back has been counted when it happened. */
+/* Resets the metrics: replayed events were already counted when they happened. */
 static void begin_counts(struct group *group)
 {
     group->rebalances = 0;

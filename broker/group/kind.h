@@ -1,5 +1,5 @@
-/* The coordinator of groups as broker/coordinator runs it.  Only the broker and tests include this: kind.c
- * knows everything else in this folder. */
+/* The group coordinator as a shard kind of broker/coordinator. Only the server and tests include this
+ * header, because kind.c depends on everything else in this folder. */
 #ifndef PENSTOCK_BROKER_GROUP_KIND_H
 #define PENSTOCK_BROKER_GROUP_KIND_H
 

@@ -9,7 +9,7 @@
 
 #include <stdlib.h>
 
-#define VALUE_VERSION 3 /* what Kafka writes */
+#define VALUE_VERSION 3 /* the version that Kafka writes */
 
 static enum classic_state state_of(const struct group *group)
 {
@@ -24,7 +24,7 @@ void classic_set_state(struct shard *shard, struct group *group, enum classic_st
     group->classic->state_ms = shard_now_ms(shard);
 }
 
-/* ---- questions ---- */
+/* ---- queries ---- */
 
 static const char *classic_group_state(const struct group *group)
 {
@@ -53,8 +53,8 @@ static bool is_classic_group_empty(const struct group *group)
     return state_of(group) == CLASSIC_EMPTY;
 }
 
-/* Subscriptions of consumers begin with version 0's fields, whatever their version.  True also when the bytes
- * cannot be read: an offset too many does no harm, a lost one does. */
+/* Every version of a consumer's subscription begins with the fields of version 0. Also returns true if the
+ * bytes cannot be parsed: keeping an offset too long is harmless, but losing one is not. */
 static bool member_subscribes(const struct classic_member *member, struct str protocol, struct str topic)
 {
     struct str metadata = classic_member_metadata(member, protocol);
@@ -110,7 +110,7 @@ static int16_t check_classic_commit(struct shard *shard, struct group *group,
     int16_t error;
 
     if (caller->generation < 0 && state == CLASSIC_EMPTY)
-        return KAFKA_NONE; /* an admin client, or a consumer that assigns itself */
+        return KAFKA_NONE; /* an admin client, or a consumer with manual assignment */
     if (caller->generation >= 0 || caller->member_id.length > 0 || !str_is_null(caller->instance_id)) {
         error = classic_check_member(group->classic, caller->member_id, caller->instance_id);
         if (error != KAFKA_NONE)
@@ -142,9 +142,8 @@ static int16_t check_classic_offset_delete(const struct group *group)
     return is_classic_group_empty(group) || is_consumer_type(group) ? KAFKA_NONE : KAFKA_NON_EMPTY_GROUP;
 }
 
-/* Retention counts from the commit in a simple group, from when the group became empty in one without
- * members, and from the commit while consumers are in it (the caller leaves out the topics they subscribe
- * to). */
+/* Retention starts at the commit in a simple group, and when the last member left in an empty group. In a
+ * stable consumer group it also starts at the commit, but the caller skips the subscribed topics. */
 static int64_t classic_offset_idle_since_ms(const struct group *group, int64_t commit_ms)
 {
     if (classic_protocol_type(group).length == 0)
@@ -305,7 +304,7 @@ enum pst_status classic_replay(struct shard *shard, struct wire_reader *reader, 
     return PST_OK;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void classic_group_loaded(struct shard *shard, struct group *group)
 {
@@ -317,7 +316,7 @@ static void classic_group_loaded(struct shard *shard, struct group *group)
         classic_expect(shard, member, member->session_timeout_ms);
     }
     if (group->classic->member_count > (uint32_t)OPTION_NOW(shard->env->options, group_max_size))
-        classic_rebalance(shard, group); /* the limit was lowered: some members will be refused */
+        classic_rebalance(shard, group); /* the limit was lowered, so some members will be rejected */
 }
 
 static void clear_classic_group(struct shard *shard, struct group *group, int16_t error)

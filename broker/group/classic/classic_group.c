@@ -61,7 +61,7 @@ void classic_group_free(struct classic_group *classic)
     free(classic);
 }
 
-/* A map is made with its first entry, so that empty groups stay small. */
+/* A map is created with its first entry, so that empty groups stay small. */
 static void *map_get(const struct hashmap *map, struct str key)
 {
     return map == NULL ? NULL : hashmap_get(map, key);
@@ -85,9 +85,9 @@ static void map_remove(struct hashmap **map, struct str key)
     *map = NULL;
 }
 
-/* ---- offers ---- */
+/* ---- supported protocols ---- */
 
-/* How many members offer an assignor. */
+/* The number of members that support an assignor. */
 struct offered {
     uint32_t members;
 };
@@ -139,7 +139,7 @@ static bool offer_came_before(const struct classic_offer *offers, int32_t index)
     return false;
 }
 
-/* One block: the array, then all names and metadata.  A name offered twice counts once. */
+/* The block holds the array, followed by all names and metadata. */
 struct classic_offer *classic_offers_copy(const struct classic_offer *offers, int32_t count,
                                           int32_t *ret_count)
 {
@@ -204,7 +204,7 @@ struct str classic_group_choose(const struct classic_group *classic)
             int32_t k = 0;
 
             while (offered_by(classic, member->offers[k].name) != classic->member_count)
-                k++; /* ends: `name` is among them */
+                k++; /* terminates, because all members support `name` */
             votes += str_equal(member->offers[k].name, name);
         }
         if (votes > votes_chosen) {
@@ -373,7 +373,7 @@ bool classic_group_all_joined(const struct classic_group *classic)
     return classic->join_count == classic->member_count && classic->pending_count == 0;
 }
 
-/* ---- ids handed out ---- */
+/* ---- pending member ids ---- */
 
 struct classic_pending *classic_pending_add(struct group *group, struct str id)
 {

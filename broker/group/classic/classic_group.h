@@ -1,9 +1,10 @@
-/* A group under the classic protocol: its members and what they agreed on.  Only the data and its rules;
- * classic.h has the requests.  Thread: the shard's.
+/* The state of a group under the classic protocol: its members, generation and chosen assignor. This
+ * module has only the data and its invariants; classic.h has the requests. Thread: the shard's.
  *
- *   Empty -> PreparingRebalance (joins are collected) -> CompletingRebalance (the leader assigns) -> Stable
+ *   Empty -> PreparingRebalance (members join) -> CompletingRebalance (the leader assigns) -> Stable
  *
- * A member that joins, leaves or is lost brings back PreparingRebalance, the end of the last one Empty. */
+ * When a member joins, leaves or times out, the group returns to PreparingRebalance. After the last member
+ * has gone, it becomes Empty. */
 #ifndef PENSTOCK_BROKER_GROUP_CLASSIC_CLASSIC_GROUP_H
 #define PENSTOCK_BROKER_GROUP_CLASSIC_CLASSIC_GROUP_H
 
@@ -16,9 +17,9 @@ enum classic_state {
     CLASSIC_STABLE,
 };
 
-#define CLASSIC_OFFERS_MAX 100 /* of a member; clients know two or three */
+#define CLASSIC_OFFERS_MAX 100 /* protocols per member; clients have two or three */
 
-struct classic_offer { /* an assignor a member knows, and its subscription in that assignor's form */
+struct classic_offer { /* a protocol (assignor) that a member supports, with its subscription */
     struct str name;
     struct str metadata;
 };
@@ -31,19 +32,19 @@ struct classic_member {
     struct str client_host;
     int32_t session_timeout_ms;
     int32_t rebalance_timeout_ms;
-    struct classic_offer *offers; /* in the member's order of preference; one block with their bytes */
+    struct classic_offer *offers; /* in order of preference; one block, including their bytes */
     int32_t offer_count;
     struct str assignment; /* null: none */
 
     struct shard_request *join; /* waits for the end of the rebalance */
     struct shard_request *sync; /* waits for the assignment */
-    bool owes_sync;             /* it was told the generation and has not fetched its assignment yet */
-    bool is_new;                /* joined in this rebalance: it sends no heartbeats yet */
+    bool owes_sync;             /* has received the generation, but has not sent SyncGroup yet */
+    bool is_new;                /* joined in this rebalance and sends no heartbeats yet */
     struct shard_timer session;
-    struct list link; /* of the group, in the order of joining */
+    struct list link; /* in the group's list, in join order */
 };
 
-/* A member id that was given to a client and not used yet (KIP-394). */
+/* A member id that a client has received but not yet used (KIP-394). */
 struct classic_pending {
     struct group *group;
     struct shard_timer expiry;
@@ -57,33 +58,33 @@ struct classic_group {
     enum classic_state state;
     enum classic_state previous;
     int32_t generation;
-    int64_t state_ms;         /* wall clock of the last change of state; -1: an old record did not say */
-    struct str protocol_type; /* null: it never had a member */
-    struct str protocol;      /* the assignor chosen; null: none */
+    int64_t state_ms;         /* wall-clock time of the last state change; -1: missing from an old record */
+    struct str protocol_type; /* null: the group never had a member */
+    struct str protocol;      /* the chosen assignor; null: none */
     struct classic_member *leader;
 
-    struct list members; /* struct classic_member, in the order of joining */
+    struct list members; /* struct classic_member, in join order */
     struct list pending; /* struct classic_pending, oldest first */
     uint32_t member_count;
     uint32_t pending_count;
-    uint32_t join_count;         /* members whose JoinGroup waits */
-    uint32_t owed_syncs;         /* members that owe a SyncGroup */
+    uint32_t join_count;         /* members with a waiting JoinGroup */
+    uint32_t owed_syncs;         /* members that have yet to send SyncGroup */
     struct hashmap *by_id;       /* members */
     struct hashmap *by_instance; /* static members */
     struct hashmap *pending_by_id;
-    struct hashmap *offered; /* name of an assignor -> how many members offer it (struct offered) */
+    struct hashmap *offered; /* assignor name -> number of members that support it */
 
-    struct shard_timer rebalance; /* end of the joining, or of the syncing */
-    int64_t delay_left_ms;        /* of the first rebalance, which waits for more members */
-    bool joined_in_delay;         /* a member did: wait longer */
+    struct shard_timer rebalance; /* timeout of the join phase or the sync phase */
+    int64_t delay_left_ms;        /* of the initial rebalance delay, which waits for more members */
+    bool joined_in_delay;         /* a member joined during the delay, which extends it */
 };
 
-/* Kafka's name of the state. */
+/* Returns Kafka's name for the state. */
 const char *classic_state_text(enum classic_state state);
 
-/* NULL: out of memory. */
+/* Returns NULL if memory runs out. */
 struct classic_group *classic_group_new(struct group *group);
-/* Without members. */
+/* The group must have no members. */
 void classic_group_free(struct classic_group *classic);
 
 struct classic_member_spec {
@@ -97,42 +98,46 @@ struct classic_member_spec {
     int32_t offer_count;
 };
 
-/* Everything is copied; the first member leads.  NULL: out of memory, nothing changed. */
+/* Adds a member, copying everything in `spec`. The first member becomes the leader. Returns NULL, with
+ * nothing changed, if memory runs out. */
 struct classic_member *classic_member_add(struct group *group, const struct classic_member_spec *spec);
-/* New offers and timeouts.  PST_NOMEM: unchanged. */
+/* Updates the member's protocols and timeouts. On PST_NOMEM, nothing has changed. */
 MUST_CHECK enum pst_status classic_member_update(struct classic_member *member,
                                                  const struct classic_member_spec *spec);
-/* Its waiting requests and its timer must have ended.  If it was the leader, another member becomes that. */
+/* The member must have no waiting requests and no running timer. If it was the leader, another member
+ * takes over. */
 void classic_member_remove(struct classic_member *member);
-/* Copied; null clears it, which cannot fail. */
+/* Copies the assignment. A null string clears it, which cannot fail. */
 MUST_CHECK enum pst_status classic_member_assign(struct classic_member *member, struct str assignment);
-void classic_member_wait_join(struct classic_member *member, struct shard_request *join); /* NULL: no more */
+void classic_member_wait_join(struct classic_member *member, struct shard_request *join); /* NULL clears it */
 void classic_member_owe_sync(struct classic_member *member, bool owes);
 
-/* NULL: no such member. */
+/* Both return NULL if there is no such member. */
 struct classic_member *classic_member_find(const struct classic_group *classic, struct str id);
 struct classic_member *classic_member_find_static(const struct classic_group *classic,
                                                   struct str instance_id);
 
 struct classic_pending *classic_pending_add(struct group *group, struct str id);
 struct classic_pending *classic_pending_find(const struct classic_group *classic, struct str id);
-void classic_pending_remove(struct classic_pending *pending); /* its timer has been stopped */
+void classic_pending_remove(struct classic_pending *pending); /* its timer must be stopped */
 
-/* Whether a member of this type shares an assignor with all members. */
+/* Returns true if the protocol type matches and all members support one of these assignors. */
 bool classic_group_accepts(const struct classic_group *classic, struct str protocol_type,
                            const struct classic_offer *offers, int32_t count);
-/* Of the assignors that all members offer, the one most of them prefer; null without members. */
+/* Returns the assignor that most members prefer among the ones that all support, or a null string if there
+ * are no members. */
 struct str classic_group_choose(const struct classic_group *classic);
-/* The longest any member may take to rejoin. */
+/* Returns the longest rebalance timeout of any member. */
 int32_t classic_group_rebalance_timeout_ms(const struct classic_group *classic);
 bool classic_group_all_joined(const struct classic_group *classic);
-/* The metadata a member offered for the assignor chosen; "" when none. */
+/* Returns the member's metadata for this assignor, or "" if it has none. */
 struct str classic_member_metadata(const struct classic_member *member, struct str protocol);
 
-/* One block with their bytes; of equal names the first stays.  NULL: out of memory. */
+/* Copies the protocols and their bytes into one block, keeping the first of any duplicate names. Returns
+ * NULL if memory runs out. */
 struct classic_offer *classic_offers_copy(const struct classic_offer *offers, int32_t count,
                                           int32_t *ret_count);
-/* Copies `value` over what *text holds (malloc'ed or null). */
+/* Replaces *text, which is malloc'ed or null, with a copy of `value`. */
 MUST_CHECK enum pst_status classic_set_text(struct str *text, struct str value);
 
 #endif

@@ -1,5 +1,5 @@
-/* JoinGroup: new members, known ones, and static ones that come back.  The rules are GroupMetadataManager's
- * in Apache Kafka. */
+/* JoinGroup for new members, known members and returning static members. The rules follow
+ * GroupMetadataManager in Apache Kafka. */
 #include "broker/group/classic/classic.h"
 
 #include "broker/options/options.h"
@@ -8,14 +8,14 @@
 
 #include "msg/join_group.h"
 
-/* A new member sends no heartbeats while its JoinGroup waits, and the end of its connection is not noticed
- * here: after this time it is told to try again. */
+/* A new member sends no heartbeats while its JoinGroup waits, and the coordinator does not notice if its
+ * connection closes. After this time the member is told to retry. */
 #define NEW_MEMBER_JOIN_MS         300000
 #define VERSION_MEMBER_ID_REQUIRED 4
 #define VERSION_SKIP_ASSIGNMENT    9
-#define PENDING_MAX                10000 /* member ids not used yet; beyond that the oldest end */
+#define PENDING_MAX                10000 /* unused member ids; beyond this, the oldest is dropped */
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 void classic_refuse_join(struct shard *shard, struct shard_request *request, struct str member_id,
                          int16_t error)
@@ -47,7 +47,7 @@ static bool list_classic_members(const struct classic_group *classic, struct are
     return true;
 }
 
-/* `leader`: as the member is to see it. */
+/* `leader` is the leader id that this member is told. */
 static void answer_classic_join(struct shard *shard, const struct classic_member *member,
                                 struct shard_request *request, struct str leader, bool skip_assignment)
 {
@@ -73,7 +73,7 @@ void classic_answer_join(struct shard *shard, const struct classic_member *membe
     answer_classic_join(shard, member, request, member->group->classic->leader->id, false);
 }
 
-/* ---- what a request says of the member ---- */
+/* ---- reading the member from the request ---- */
 
 static bool read_spec(const struct shard_request *request, struct classic_member_spec *ret)
 {
@@ -98,7 +98,7 @@ static bool read_spec(const struct shard_request *request, struct classic_member
     return true;
 }
 
-/* The same assignors in the same order, with the same metadata. */
+/* Returns true if both have the same assignors in the same order, with the same metadata. */
 static bool offers_match(const struct classic_member *member, const struct classic_member_spec *spec)
 {
     if (member->offer_count != spec->offer_count)
@@ -113,7 +113,7 @@ static bool offers_match(const struct classic_member *member, const struct class
     return true;
 }
 
-/* "client-0f8fad5b-d9cb-469f-a165-70867728950e" */
+/* Returns an id such as "client-0f8fad5b-d9cb-469f-a165-70867728950e". */
 static struct str new_member_id(const struct shard_request *request)
 {
     const struct join_group_request *join = request->body;
@@ -129,7 +129,7 @@ static struct str new_member_id(const struct shard_request *request)
 
 /* ---- new members ---- */
 
-/* Joins the group and waits for the rebalance it causes. */
+/* Adds the member, whose JoinGroup then waits for the rebalance that it causes. */
 static void add_member(struct shard *shard, struct group *group, struct shard_request *request,
                        const struct classic_member_spec *spec)
 {
@@ -156,8 +156,8 @@ static void add_member(struct shard *shard, struct group *group, struct shard_re
     classic_rebalance(shard, group);
 }
 
-/* The member gets an id first and joins with it in a second request, so that a lost answer leaves no member
- * without a client. */
+/* The member first gets an id and then joins with it in a second request, so that a lost response does not
+ * leave a member without a client. */
 static void hand_out_id(struct shard *shard, struct group *group, struct shard_request *request,
                         struct str member_id)
 {
@@ -179,7 +179,8 @@ static void hand_out_id(struct shard *shard, struct group *group, struct shard_r
     classic_refuse_join(shard, request, member_id, KAFKA_MEMBER_ID_REQUIRED);
 }
 
-/* The record shows the member's new id; the assignment stays as it is. */
+/* Lets a static member return without a rebalance. The group's record gets the new member id, and the
+ * assignment stays the same. */
 static void return_to_stable(struct shard *shard, struct classic_member *member,
                              struct shard_request *request, struct str old_leader)
 {
@@ -187,18 +188,19 @@ static void return_to_stable(struct shard *shard, struct classic_member *member,
     bool leads = group->classic->leader == member;
 
     classic_write(shard, group);
-    if (!shard_commit(shard)) { /* too large with the new metadata: a rebalance lets the leader see it */
+    if (!shard_commit(shard)) { /* the record is too large with the new metadata: rebalance instead */
         classic_rebalance(shard, group);
         return;
     }
     classic_member_wait_join(member, NULL);
     if (request->version >= VERSION_SKIP_ASSIGNMENT)
         answer_classic_join(shard, member, request, group->classic->leader->id, leads);
-    else /* an old client must not think that it leads: nobody waits for an assignment now */
+    /* An older client must not see itself as the leader, because no member waits for an assignment now. */
+    else
         answer_classic_join(shard, member, request, old_leader, false);
 }
 
-/* A static member that was restarted replaces its former self, which is fenced. */
+/* A restarted static member replaces its previous incarnation, which is fenced. */
 static void replace_static_member(struct shard *shard, struct classic_member *old,
                                   struct shard_request *request, struct classic_member_spec *spec)
 {
@@ -252,7 +254,7 @@ static void join_new(struct shard *shard, struct group *group, struct shard_requ
 
 /* ---- known members ---- */
 
-/* It joins the next generation. */
+/* Updates the member and enters it for the next generation. */
 static void rejoin(struct shard *shard, struct classic_member *member, struct shard_request *request,
                    const struct classic_member_spec *spec)
 {
@@ -263,7 +265,7 @@ static void rejoin(struct shard *shard, struct classic_member *member, struct sh
         return;
     }
     classic_member_wait_join(member, request);
-    if (former != NULL) /* sent again, on another connection: nobody reads the answer to the first one */
+    if (former != NULL) /* resent on another connection; the client no longer reads the first response */
         classic_refuse_join(shard, former, member->id, KAFKA_REBALANCE_IN_PROGRESS);
     classic_rebalance(shard, member->group);
 }
@@ -288,8 +290,9 @@ static void join_known(struct shard *shard, struct group *group, struct shard_re
         return;
     }
     member = classic_member_find(classic, spec->id);
-    /* The leader may know of changes that are not seen here (new partitions), so when it joins again it wants
-     * to assign again.  Another member that joins with the same offers has only missed an answer. */
+    /* The leader may know of changes that the coordinator does not see, such as new partitions, so its
+     * rejoin starts a rebalance. Any other member that rejoins with the same protocols has only missed a
+     * response. */
     if (classic->state == CLASSIC_PREPARING_REBALANCE || !offers_match(member, spec) ||
         (classic->state == CLASSIC_STABLE && classic->leader == member))
         rejoin(shard, member, request, spec);
@@ -308,14 +311,14 @@ static bool is_classic_group_full(const struct shard *shard, const struct classi
     switch (classic->state) {
     case CLASSIC_EMPTY:
         return false;
-    case CLASSIC_PREPARING_REBALANCE: /* a group above the limit shrinks here: the last to join are refused */
+    case CLASSIC_PREPARING_REBALANCE: /* an oversized group shrinks here: the last to join are rejected */
         return (member == NULL || member->join == NULL) && classic->join_count >= size_max;
     default:
         return member == NULL && classic->member_count >= size_max;
     }
 }
 
-/* The group is full; a member that was in it is removed. */
+/* Rejects a join because the group is full. An existing member is removed. */
 static void turn_away(struct shard *shard, struct group *group, struct shard_request *request)
 {
     const struct join_group_request *join = request->body;

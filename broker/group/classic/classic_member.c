@@ -1,4 +1,4 @@
-/* What members do between two joins: fetch their assignment, send heartbeats, leave. */
+/* SyncGroup, Heartbeat and LeaveGroup: the requests that a member sends between two joins. */
 #include "broker/group/classic/classic.h"
 
 #include "common/os/logger.h"
@@ -42,8 +42,8 @@ static int16_t check_classic_sync(const struct classic_group *classic, const str
     return classic->state == CLASSIC_PREPARING_REBALANCE ? KAFKA_REBALANCE_IN_PROGRESS : KAFKA_NONE;
 }
 
-/* The leader's assignment is stored first, then sent to the members.  Members it left out get an empty
- * one. */
+/* Stores the leader's assignment, then sends it to the members. A member that the leader left out gets an
+ * empty assignment. */
 static void take_assignment(struct shard *shard, struct group *group, const struct sync_group_request *sync)
 {
     struct classic_group *classic = group->classic;
@@ -69,7 +69,7 @@ static void take_assignment(struct shard *shard, struct group *group, const stru
         return;
     }
     LOG_ERROR("group.assignment.too.large", "group=%s members=%u", group->id, classic->member_count);
-    classic_answer_syncs(shard, group, KAFKA_UNKNOWN_SERVER_ERROR); /* as Kafka says it */
+    classic_answer_syncs(shard, group, KAFKA_UNKNOWN_SERVER_ERROR); /* the error that Kafka returns */
     classic_rebalance(shard, group);
 }
 
@@ -92,7 +92,7 @@ void classic_sync(struct shard *shard, struct group *group, struct shard_request
         classic_answer_sync(shard, member, request);
         return;
     }
-    if (member->sync != NULL) /* sent again, on another connection */
+    if (member->sync != NULL) /* resent on another connection */
         shard_refuse(shard, member->sync, KAFKA_REBALANCE_IN_PROGRESS);
     member->sync = request;
     if (classic->leader == member)
@@ -140,7 +140,7 @@ static int16_t remove_member(struct shard *shard, struct group *group,
         classic_pending_remove(pending);
         return KAFKA_NONE;
     }
-    if (identity->member_id.length == 0) { /* an administrator knows a static member by its instance id */
+    if (identity->member_id.length == 0) { /* an admin client names only the instance id */
         member = classic_member_find_static(classic, identity->group_instance_id);
         error = member == NULL ? KAFKA_UNKNOWN_MEMBER_ID : KAFKA_NONE;
     } else {

@@ -1,5 +1,5 @@
-/* From the first join to the next generation: which members the group waits for, how long, and what happens
- * when they do not join.  The rules are GroupMetadataManager's in Apache Kafka. */
+/* From the first join to the next generation: which members the group waits for, for how long, and what
+ * happens if they do not join. The rules follow GroupMetadataManager in Apache Kafka. */
 #include "broker/group/classic/classic.h"
 
 #include "broker/options/options.h"
@@ -26,7 +26,7 @@ static void classic_session_expired(struct shard *shard, struct shard_timer *tim
     struct group *group = member->group;
 
     if (!member->is_new && (member->join != NULL || member->sync != NULL))
-        return; /* it waits for an answer, which starts its session again */
+        return; /* the member is waiting for a response, which restarts its session */
     LOG_INFO("group.member.expired", "group=%s member=%.*s", group->id, STR_FORMAT(member->id));
     classic_drop_member(shard, member, KAFKA_UNKNOWN_MEMBER_ID);
     classic_rebalance(shard, group);
@@ -72,7 +72,7 @@ void classic_clear_assignments(struct classic_group *classic)
 {
     LIST_FOR_EACH (link, &classic->members) {
         if (classic_member_assign(CONTAINER_OF(link, struct classic_member, link), str_null()) != PST_OK)
-            return; /* to clear it cannot fail */
+            return; /* unreachable: clearing cannot fail */
     }
 }
 
@@ -93,7 +93,7 @@ void classic_answer_syncs(struct shard *shard, struct group *group, int16_t erro
     }
 }
 
-/* Some members were told of the generation and never fetched their assignment. */
+/* Removes the members that received the generation but never sent SyncGroup. */
 static void syncs_expired(struct shard *shard, struct shard_timer *timer)
 {
     struct classic_group *classic = CONTAINER_OF(timer, struct classic_group, rebalance);
@@ -121,7 +121,7 @@ static void start_timer(struct shard *shard, struct classic_group *classic,
     shard_timer_start(shard, &classic->rebalance, delay_ms);
 }
 
-/* Static members may stay away until their session ends; the others are removed. */
+/* Removes the dynamic members that have not rejoined. Static members stay until their session expires. */
 static void drop_absent_members(struct shard *shard, struct group *group)
 {
     LIST_FOR_EACH (link, &group->classic->members) {
@@ -132,7 +132,7 @@ static void drop_absent_members(struct shard *shard, struct group *group)
     }
 }
 
-/* The leader must be a member that has joined.  False: none has. */
+/* The leader must be a member that has rejoined. Returns false if none has. */
 static bool elect_leader(struct classic_group *classic)
 {
     if (classic->leader->join != NULL)
@@ -192,7 +192,7 @@ static void complete_join(struct shard *shard, struct group *group)
         start_timer(shard, classic, syncs_expired, classic_group_rebalance_timeout_ms(classic));
     } else if (classic_set_text(&classic->protocol, str_null()) == PST_OK) {
         classic_set_state(shard, group, CLASSIC_EMPTY);
-        if (shard_is_writable(shard)) /* else a new coordinator has to find out that they are gone */
+        if (shard_is_writable(shard)) /* otherwise a new coordinator has to expire the members again */
             classic_write(shard, group);
     }
     LOG_INFO("group.rebalanced", "group=%s generation=%d members=%u", group->id, classic->generation,
@@ -208,8 +208,7 @@ void classic_complete_if_joined(struct shard *shard, struct group *group)
         complete_join(shard, group);
 }
 
-/* The first rebalance waits a little, and goes on waiting while members arrive, up to the rebalance timeout.
- */
+/* The initial rebalance delay is extended as long as new members arrive, up to the rebalance timeout. */
 static void delay_expired(struct shard *shard, struct shard_timer *timer)
 {
     struct classic_group *classic = CONTAINER_OF(timer, struct classic_group, rebalance);

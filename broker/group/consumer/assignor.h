@@ -1,11 +1,13 @@
-/* Server-side assignors (KIP-848): which member of a group owns which partition.
+/* Server-side assignors (KIP-848), which decide which member of a group owns which partition.
  *
- * `range` gives each member a contiguous run of every topic it subscribes to, members ordered by instance id,
- * then by member id.  `uniform` balances the number of partitions (they differ by at most one where all
- * subscribe to the same) and moves as few as possible.  Like Kafka 4.3's, neither looks at racks.
+ * `range` gives each member a contiguous range of every topic it subscribes to, with members ordered by
+ * instance id and then by member id. `uniform` balances the number of partitions and moves as few as
+ * possible; with equal subscriptions, the numbers differ by at most one. As in Kafka 4.3, neither is
+ * rack-aware.
  *
- * Pure functions: the caller describes the group, the answer comes from the caller's arena.  Cost grows with
- * partitions + subscriptions (times a logarithm), never with members × partitions. */
+ * These are pure functions: the caller describes the group, and the result is allocated in the caller's
+ * arena. The cost grows with partitions + subscriptions (times a logarithm), never with members ×
+ * partitions. */
 #ifndef PENSTOCK_BROKER_GROUP_CONSUMER_ASSIGNOR_H
 #define PENSTOCK_BROKER_GROUP_CONSUMER_ASSIGNOR_H
 
@@ -24,11 +26,11 @@ struct assignor_member {
     const uint32_t *topics; /* ascending indexes into the group's topics */
     uint32_t topic_count;
     const struct partition_set *current; /* its previous target assignment */
-    struct partition_set result;         /* out: the new one, epochs 0; memory of the arena */
+    struct partition_set result;         /* output: the new target, with epochs 0; in the arena */
 };
 
 struct assignor_group {
-    const struct assignor_topic *topics; /* ascending by id, each with a subscriber */
+    const struct assignor_topic *topics; /* sorted by id; each has a subscriber */
     uint32_t topic_count;
     struct assignor_member *members; /* the assignor sorts them */
     uint32_t member_count;
@@ -37,14 +39,14 @@ struct assignor_group {
 
 struct assignor {
     const char *name;
-    /* PST_FULL: the arena's budget is used up, and nothing is assigned. */
+    /* Returns PST_FULL, with nothing assigned, if the arena's budget is exhausted. */
     enum pst_status (*assign)(struct assignor_group *group);
 };
 
 extern const struct assignor assignor_uniform;
 extern const struct assignor assignor_range;
 
-/* NULL: there is none of this name.  Null gives the default, uniform. */
+/* Returns NULL for an unknown name. A null name selects the default, uniform. */
 const struct assignor *assignor_find(struct str name);
 #define ASSIGNOR_NAMES "uniform, range"
 
@@ -52,15 +54,15 @@ const struct assignor *assignor_find(struct str name);
 
 #define NO_OWNER       (-1)
 
-/* Every partition of the group's topics in one row: partition p of topic t is number first[t] + p. */
+/* All partitions of the group's topics in one array: partition p of topic t has the index first[t] + p. */
 struct assignor_table {
-    uint32_t *first; /* topic_count + 1 of them; the last is the total */
+    uint32_t *first; /* topic_count + 1 entries; the last is the total */
     int32_t *owner;  /* index of a member, or NO_OWNER */
 };
 
 MUST_CHECK enum pst_status assignor_table_init(const struct assignor_group *group,
                                                struct assignor_table *table);
-/* Turns owners into the members' results. */
+/* Converts the table's owners into the members' results. */
 MUST_CHECK enum pst_status assignor_collect(struct assignor_group *group, const struct assignor_table *table);
 
 #endif

@@ -1,10 +1,11 @@
-/* Each member gets a contiguous run of every topic it subscribes to.  With equal subscriptions and equal
- * partition counts a member gets the same numbers of each topic, and so all records of a key. */
+/* Each member gets a contiguous range of every topic it subscribes to. With equal subscriptions and equal
+ * partition counts, a member gets the same partition numbers of each topic, and therefore all records of a
+ * key. */
 #include "broker/group/consumer/assignor.h"
 
 #include <stdlib.h>
 
-/* Static members first, by instance id, so that a restart under a new member id changes nothing. */
+/* Static members come first, by instance id, so that a restart with a new member id changes nothing. */
 static int compare_range_members(const void *a, const void *b)
 {
     const struct assignor_member *left = a, *right = b;
@@ -18,7 +19,7 @@ static int compare_range_members(const void *a, const void *b)
 
 struct topic_runs {
     uint32_t subscribers;
-    uint32_t served; /* subscribers that have their run */
+    uint32_t served; /* subscribers that already have their range */
     uint32_t next;   /* first partition without an owner */
 };
 

@@ -1,8 +1,8 @@
 /* Gives all members the same number of partitions, give or take one, and moves as few as possible.
  *
  * With equal subscriptions the result is exact: each member has a quota, and only the partitions above it
- * move.  Different subscriptions are balanced topic by topic, from the most to the least loaded subscriber,
- * until a whole round moves nothing or the rounds are used up. */
+ * move. Different subscriptions are balanced topic by topic, from the most to the least loaded subscriber,
+ * until a whole round moves nothing or ROUNDS_MAX is reached. */
 #include "broker/group/consumer/assignor.h"
 #include "common/bug.h"
 #include "common/heap.h"
@@ -10,7 +10,7 @@
 
 #include <stdlib.h>
 
-#define ROUNDS_MAX 16 /* each about halves the imbalance */
+#define ROUNDS_MAX 16 /* each round roughly halves the imbalance */
 
 static int compare_uniform_members(const void *a, const void *b)
 {
@@ -19,7 +19,7 @@ static int compare_uniform_members(const void *a, const void *b)
 
 /* ---- equal subscriptions ---- */
 
-/* Lets the member keep up to `quota` partitions it has; returns how many. */
+/* Lets the member keep up to `quota` of its current partitions. Returns how many it keeps. */
 static uint32_t keep_current(const struct assignor_group *group, struct assignor_table *table, uint32_t m,
                              uint32_t quota)
 {
@@ -62,7 +62,7 @@ static enum pst_status assign_equal(struct assignor_group *group, struct assigno
     for (uint32_t m = 0; m < group->member_count; m++) {
         uint32_t kept = keep_current(group, table, m, quota + (extras > 0));
 
-        /* extra partitions go to members that have one already, then to the last members */
+        /* Extra partitions go to the members that already have one, then to the last members. */
         if (extras > 0 && (kept > quota || group->member_count - m <= extras)) {
             extras--;
             missing[m] = quota + 1 - kept;
@@ -83,7 +83,7 @@ static enum pst_status assign_equal(struct assignor_group *group, struct assigno
 
 struct load {
     uint32_t partitions;
-    int32_t last; /* highest partition it has of the current topic, NO_OWNER: none */
+    int32_t last; /* its highest partition of the current topic; NO_OWNER: none */
     struct heap_node least;
     struct heap_node most;
 };
@@ -102,7 +102,7 @@ struct balance {
     struct ranked_topic *topics; /* most partitions per subscriber first */
     int32_t *below;              /* by partition number: the next lower one with the same owner */
     struct heap least;           /* subscribers of the current topic, by load */
-    struct heap most;            /* those of them with a partition to give */
+    struct heap most;            /* the subscribers that have a partition to give away */
 };
 
 /* Cannot fail: a heap holds each member at most once, and balance_init has reserved room for all. */
@@ -189,8 +189,8 @@ static void fill_ranked_topic(struct balance *b, const struct ranked_topic *topi
         heap_remove(&b->least, &b->loads[topic->subscribers[i]].least);
 }
 
-/* Moves partitions from the most loaded subscriber that has some of this topic to the least loaded one while
- * that helps.  False: nothing moved. */
+/* Moves partitions of this topic from its most loaded owner to its least loaded subscriber, as long as
+ * that improves the balance. Returns false if nothing moved. */
 static bool balance_topic(struct balance *b, const struct ranked_topic *topic)
 {
     int32_t *owner = &b->table->owner[b->table->first[topic->topic]];

@@ -14,7 +14,7 @@
 
 #define VERSION_OF_COMMIT_BY_EPOCH 9 /* of OffsetCommit */
 
-/* ---- questions ---- */
+/* ---- queries ---- */
 
 static const char *consumer_group_state(const struct group *group)
 {
@@ -79,7 +79,7 @@ static int16_t check_consumer_commit(struct shard *shard, struct group *group,
 
     (void)shard;
     if (caller->generation < 0 && is_consumer_group_empty(group))
-        return KAFKA_NONE; /* an admin client, or a consumer that assigns itself */
+        return KAFKA_NONE; /* an admin client, or a consumer with manual assignment */
     if (caller->transactional && caller->generation == -1 && caller->member_id.length == 0 &&
         str_is_null(caller->instance_id))
         return KAFKA_NONE;
@@ -91,8 +91,8 @@ static int16_t check_consumer_commit(struct shard *shard, struct group *group,
     return caller->generation > member->epoch ? stale_epoch(member) : KAFKA_NONE;
 }
 
-/* A commit may cross the heartbeat that raises the member's epoch: an older epoch may still commit for
- * partitions that the member has had since then. */
+/* A commit may race with the heartbeat that bumps the member epoch. So an older epoch may still commit for
+ * partitions that the member has owned ever since that epoch. */
 static int16_t check_commit_partition(const struct shard *shard, const struct group *group,
                                       const struct group_caller *caller, struct str topic, int32_t partition)
 {
@@ -135,7 +135,7 @@ static int64_t consumer_offset_idle_since_ms(const struct group *group, int64_t 
     return commit_ms;
 }
 
-/* To DescribeGroups, which is about classic groups, this one does not exist. */
+/* DescribeGroups covers only classic groups, so it reports a consumer group as dead. */
 static void describe_dead_group(const struct group *group, struct arena *arena,
                                 struct describe_groups_response_described_group *ret)
 {
@@ -144,7 +144,7 @@ static void describe_dead_group(const struct group *group, struct arena *arena,
     ret->group_state = STR_LITERAL("Dead");
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void consumer_group_loaded(struct shard *shard, struct group *group)
 {
@@ -167,7 +167,7 @@ static void clear_consumer_group(struct shard *shard, struct group *group, int16
     consumer_group_free(shard, group->consumer);
 }
 
-/* ---- members that go ---- */
+/* ---- removing members ---- */
 
 void consumer_remove_members(struct shard *shard, struct group *group, struct consumer_member **members,
                              uint32_t count)
@@ -193,7 +193,7 @@ void consumer_remove_members(struct shard *shard, struct group *group, struct co
         consumer_update_epoch(shard, consumer, true);
 }
 
-/* `timer`: of the member; it has expired. */
+/* Fences a member whose `timer` has expired. Retries later if the shard is not writable. */
 static void put_out(struct shard *shard, struct shard_timer *timer, struct consumer_member *member,
                     const char *reason)
 {
@@ -283,7 +283,7 @@ static bool describe_partitions(const struct shard *shard, struct arena *arena,
     return true;
 }
 
-/* It still owns the partitions that it is asked to give up. */
+/* The assignment includes the partitions that the member has yet to revoke, because it still owns them. */
 static bool describe_assignment(const struct shard *shard, struct arena *arena,
                                 const struct consumer_member *member, described_member *ret)
 {

@@ -1,16 +1,16 @@
-/* The consumer protocol (KIP-848): members say what they subscribe to and which partitions they have, and the
- * coordinator assigns.
+/* The consumer protocol (KIP-848): members report their subscriptions and the partitions they own, and the
+ * coordinator computes the assignment.
  *
  *   consumer.c            the functions of struct group_protocol; ConsumerGroupDescribe
- *   consumer_heartbeat.c  ConsumerGroupHeartbeat: members join, change, leave
- *   consumer_assign.c     the group's epoch and its target assignment
- *   consumer_reconcile.c  a member on its way to the target
- *   consumer_pattern.c    which topics the patterns match
- *   consumer_subscribe.c  identity and subscription of members of both protocols
- *   consumer_classic.c    members that speak the classic protocol
- *   consumer_convert.c    groups that change from one protocol to the other
+ *   consumer_heartbeat.c  ConsumerGroupHeartbeat: joining, changes, leaving
+ *   consumer_assign.c     the group epoch and the target assignment
+ *   consumer_reconcile.c  moves a member towards its target
+ *   consumer_pattern.c    resolves regular expressions to topics
+ *   consumer_subscribe.c  identity and subscription, for members of both protocols
+ *   consumer_classic.c    members that use the classic protocol
+ *   consumer_convert.c    upgrade and downgrade between the protocols
  *   consumer_records.c    the records
- *   consumer_group.c      the data
+ *   consumer_group.c      the data structures
  *
  * Thread: the shard's. */
 #ifndef PENSTOCK_BROKER_GROUP_CONSUMER_CONSUMER_H
@@ -25,12 +25,13 @@ extern const struct group_protocol consumer_protocol;
 
 /* ---- requests ---- */
 
-/* Body: struct consumer_group_heartbeat_request.  Answers every error itself, with a text. */
+/* Body: struct consumer_group_heartbeat_request. Errors caused by the request come as a response with an
+ * error message. */
 void consumer_heartbeat(struct shard *shard, struct shard_request *request);
-/* Body: struct str, the id of a group.  Answers a struct consumer_group_describe_response_described_group. */
+/* Body: the group's id, a struct str. Responds with a consumer_group_describe_response_described_group. */
 void consumer_describe(struct shard *shard, struct shard_request *request);
 
-/* Members that speak the classic protocol, in a group that has others: struct group_protocol's. */
+/* The functions of struct group_protocol for classic members of a consumer group. */
 void consumer_classic_join(struct shard *shard, struct group *group, struct shard_request *request);
 void consumer_classic_sync(struct shard *shard, struct group *group, struct shard_request *request);
 void consumer_classic_heartbeat(struct shard *shard, struct group *group, struct shard_request *request);
@@ -38,10 +39,10 @@ void consumer_classic_leave(struct shard *shard, struct group *group, struct sha
 
 /* ---- records ---- */
 
-/* Of the kinds RECORD_CONSUMER_*; `key` begins after the type. */
+/* Replays a RECORD_CONSUMER_* record. `key` is positioned after the record type. */
 MUST_CHECK enum pst_status consumer_replay(struct shard *shard, enum group_record type,
                                            struct wire_reader *key, struct str value);
-/* Each writes the record of what is in memory. */
+/* Each of these writes one record from the state in memory. */
 void consumer_write_group(struct shard *shard, const struct consumer_group *consumer);
 void consumer_write_assignment(struct shard *shard, const struct consumer_group *consumer);
 void consumer_write_member(struct shard *shard, const struct consumer_member *member);
@@ -49,75 +50,75 @@ void consumer_write_target(struct shard *shard, const struct consumer_member *me
 void consumer_write_current(struct shard *shard, const struct consumer_member *member);
 void consumer_write_pattern(struct shard *shard, const struct consumer_group *consumer,
                             const struct consumer_pattern *pattern);
-/* Tombstones. */
+/* These write tombstones. */
 void consumer_write_member_gone(struct shard *shard, const struct consumer_member *member);
 void consumer_write_pattern_gone(struct shard *shard, const struct consumer_group *consumer, struct str text);
 void consumer_write_old_metadata_gone(struct shard *shard, struct consumer_group *consumer);
 void consumer_write_tombstones(struct shard *shard, struct group *group);
 
-/* ---- between the parts ---- */
+/* ---- shared by the files of this folder ---- */
 
-/* KAFKA_NONE and the member; or why there is none: it is unknown, or fenced by another one with its instance
- * id. */
+/* Returns KAFKA_NONE with the member in *ret, UNKNOWN_MEMBER_ID, or FENCED_INSTANCE_ID if another member
+ * has the instance id. */
 int16_t consumer_check_member(const struct consumer_group *consumer, struct str id, struct str instance_id,
                               struct consumer_member **ret);
-/* Whether the classic group, which has members, may become one of this protocol. */
+/* Returns KAFKA_NONE if the classic group, which has members, may be upgraded to a consumer group. */
 int16_t consumer_check_upgrade(const struct shard *shard, const struct group *group);
-/* Makes a classic group, which may be empty or new, one of this protocol.  False: the shard has failed. */
+/* Upgrades a classic group, which may be empty or new. Returns false if memory runs out. */
 bool consumer_upgrade(struct shard *shard, struct group *group);
-/* Whether members of the classic protocol may join such groups. */
+/* Returns true if classic members may join consumer groups. */
 bool consumer_takes_classic_members(const struct shard *shard);
-/* Whether only members of the classic protocol are left, so that the group should become a classic one
- * again. */
+/* Returns true if only classic members are left and the configuration allows a downgrade. */
 bool consumer_should_downgrade(const struct shard *shard, const struct consumer_group *consumer);
-/* Makes it a classic group, stable, with the members' target assignment; clears shard->scratch.
- * PST_UNSUPPORTED: a member's subscription cannot be read or the record would be too large, and nothing has
- * changed.  PST_NOMEM: the shard has failed. */
+/* Converts the group to a stable classic group in which the members have their target assignment. Clears
+ * shard->scratch. Returns PST_UNSUPPORTED, with nothing changed, if a subscription cannot be parsed or the
+ * record would be too large. Returns PST_NOMEM if the shard has failed. */
 MUST_CHECK enum pst_status consumer_downgrade(struct shard *shard, struct group *group);
 
-/* Makes the group, which has no members, one of this protocol.  NULL: the shard has failed. */
+/* Turns a group without members into a consumer group. Returns NULL if the shard has failed. */
 struct consumer_group *consumer_begin(struct shard *shard, struct group *group);
-/* A new member with its timers, none of them started.  NULL: the shard has failed. */
+/* Adds a member and initializes its timers without starting them. Returns NULL if the shard has failed. */
 struct consumer_member *consumer_admit(struct shard *shard, struct group *group, struct str id);
 void consumer_start_session(struct shard *shard, struct consumer_member *member);
-/* Removes members with their records and frees their partitions; the group may become a classic one. */
+/* Removes the members and their records, and releases their partitions. This may downgrade the group. */
 void consumer_remove_members(struct shard *shard, struct group *group, struct consumer_member **members,
                              uint32_t count);
 
-/* A static member has come back with another member id: it keeps what it had. */
+/* Gives a returning static member its new member id. It keeps its subscription and partitions. */
 void consumer_take_over(struct shard *shard, struct consumer_member *member, struct str id);
 
 struct consumer_change {
     const struct str *names;
-    int32_t name_count;   /* -1: names stay */
-    struct str pattern;   /* null: stays */
-    bool details_changed; /* the caller has changed something else of the member */
+    int32_t name_count;   /* -1: the names are unchanged */
+    struct str pattern;   /* null: unchanged */
+    bool details_changed; /* the caller has changed another field of the member */
 
-    /* out */
+    /* output */
     bool changed;
-    bool topics_known; /* which topics it subscribes to now: false while a new pattern has not been matched */
+    /* the subscription has changed and its topics are known; false while a new pattern is unresolved */
+    bool topics_known;
 };
 
-/* Changes the subscription; writes the member's record when anything has changed. */
+/* Changes the subscription, and writes the member's record if anything has changed. */
 void consumer_subscribe(struct shard *shard, struct consumer_member *member, struct consumer_change *change);
 
-/* Whether the metadata is newer than the group's epoch. */
+/* Returns true if the metadata has changed since the group's topics were last hashed. */
 bool consumer_metadata_is_new(const struct shard *shard, const struct consumer_group *consumer);
-/* Raises the group's epoch if `changed`, or if the topics it subscribes to have changed. */
+/* Bumps the group epoch if `changed` is true or the subscribed topics have changed. */
 void consumer_update_epoch(struct shard *shard, struct consumer_group *consumer, bool changed);
-/* The one most members prefer. */
+/* Returns the assignor that most members prefer. */
 const struct assignor *consumer_choose_assignor(const struct consumer_group *consumer);
-/* Computes the target assignment when the group's epoch is newer and the last one is old enough. */
+/* Computes the target assignment if it is behind the group epoch and the assignment interval has passed. */
 void consumer_assign(struct shard *shard, struct consumer_group *consumer);
 
-/* One step towards the target.  `owned`: the partitions the member reports; NULL: it does not say.
- * `subscribed`: its subscription has just changed.  Writes the member's state if that changes.  True: its
- * assignment has changed. */
+/* Moves the member one step towards its target, and writes its state if that changes. `owned` is the
+ * partitions that the member reports, or NULL if it reports nothing. `subscribed` is true if its
+ * subscription has just changed. Returns true if its assignment has changed. */
 bool consumer_reconcile(struct shard *shard, struct consumer_member *member,
                         const struct partition_set *owned, bool subscribed);
 
-/* Has a worker match the group's patterns with the topics, if that must be done (again).  Topics that the
- * sender of the request may not know of do not match. */
+/* Has a worker match the group's patterns against the topics, if that is due. Topics that the request's
+ * principal may not describe do not match. */
 void consumer_resolve_if_due(struct shard *shard, struct consumer_group *consumer,
                              const struct shard_request *request);
 

@@ -1,4 +1,4 @@
-/* The group's epoch, and the target assignment that follows it. */
+/* The group epoch, and the target assignment that follows it. */
 #include "broker/group/consumer/assignor.h"
 #include "broker/group/consumer/consumer.h"
 #include "broker/group/consumer/topic_hash.h"
@@ -34,11 +34,11 @@ void consumer_update_epoch(struct shard *shard, struct consumer_group *consumer,
     consumer_write_old_metadata_gone(shard, consumer);
 }
 
-/* ---- what the assignor is told ---- */
+/* ---- the assignor's input ---- */
 
 struct numbered_topic {
     const struct metadata_topic *topic;
-    uint32_t number; /* its place by id */
+    uint32_t number; /* its index when sorted by id */
 };
 
 struct assignment {
@@ -168,7 +168,8 @@ const struct assignor *consumer_choose_assignor(const struct consumer_group *con
     return range > uniform ? &assignor_range : &assignor_uniform;
 }
 
-/* The assignment's epoch is written last: after a crash before that, the assignment is computed again. */
+/* The caller writes the assignment epoch after these records, so a crash in between leads to a new
+ * computation. */
 static void take_targets(struct shard *shard, struct consumer_group *consumer,
                          const struct assignor_group *group)
 {
@@ -205,7 +206,7 @@ void consumer_assign(struct shard *shard, struct consumer_group *consumer)
     if (consumer->assignment_epoch >= consumer->epoch || is_too_early(shard, consumer))
         return;
     consumer->assignment_ms = shard_now_ms(shard);
-    if (!compute(&a, consumer)) { /* every member keeps what it has */
+    if (!compute(&a, consumer)) { /* every member keeps its target */
         LOG_ERROR("group.not.assigned", "group=\"%s\" members=%u reason=\"too many subscriptions\"",
                   consumer->group->id, consumer->member_count);
         return;

@@ -1,6 +1,6 @@
-/* Members that speak the classic protocol in a consumer group: JoinGroup is their heartbeat with a
- * subscription, SyncGroup tells them what they have, Heartbeat when to join again.  The coordinator assigns;
- * there is no leader. */
+/* Classic members of a consumer group. JoinGroup acts as their heartbeat with a subscription, SyncGroup
+ * returns their assignment, and Heartbeat tells them when to rejoin. The coordinator computes the
+ * assignment; there is no group leader. */
 #include "broker/group/classic/classic.h"
 #include "broker/group/consumer/consumer.h"
 #include "broker/group/consumer/consumer_protocol.h"
@@ -24,11 +24,12 @@ struct joining {
     struct shard_request *request;
     const struct join_group_request *body;
     struct str id;
-    bool is_new; /* it came without an id */
+    bool is_new; /* the request has no member id */
     struct embedded_subscription subscription;
 };
 
-/* Whether it shares an assignor with all classic members: the group may become a classic one again. */
+/* Returns true if the member shares an assignor with all classic members, which a later downgrade
+ * requires. */
 static bool offers_fit(const struct consumer_group *consumer, const struct join_group_request *join)
 {
     if (!str_equal_text(join->protocol_type, "consumer"))
@@ -50,7 +51,7 @@ static bool offers_fit(const struct consumer_group *consumer, const struct join_
     return false;
 }
 
-/* The member's record would not fit a batch. */
+/* Returns true if the member's record would not fit into a batch. */
 static bool is_join_too_large(const struct joining *joining)
 {
     size_t size = 0;
@@ -60,7 +61,8 @@ static bool is_join_too_large(const struct joining *joining)
     return size > joining->shard->env->batch_bytes_max;
 }
 
-/* KAFKA_NONE, or why it may not join.  *ret: the member, or the one with its instance id; NULL: it is new. */
+/* Returns KAFKA_NONE if the member may join. *ret is the existing member with its id or instance id, or
+ * NULL if it is new. */
 static int16_t check_consumer_join(const struct joining *joining, struct consumer_member **ret)
 {
     const struct consumer_group *consumer = joining->group->consumer;
@@ -75,7 +77,7 @@ static int16_t check_consumer_join(const struct joining *joining, struct consume
     if (!offers_fit(consumer, body))
         return KAFKA_INCONSISTENT_GROUP_PROTOCOL;
     if (is_join_too_large(joining))
-        return KAFKA_UNKNOWN_SERVER_ERROR; /* as Kafka says it */
+        return KAFKA_UNKNOWN_SERVER_ERROR; /* the error that Kafka returns */
     if (str_is_null(body->group_instance_id)) {
         if (joining->is_new && joining->request->version >= VERSION_MEMBER_ID_REQUIRED)
             return KAFKA_MEMBER_ID_REQUIRED;
@@ -129,8 +131,8 @@ static void answer_join(const struct joining *joining, int32_t generation)
     shard_answer(joining->shard, joining->request, &response);
 }
 
-/* The last member of the consumer protocol has come back with the classic one.  False: the group stays what
- * it is. */
+/* The last member that used the consumer protocol has returned as a classic member, so the group is
+ * downgraded. Returns false if the downgrade is not possible. */
 static bool join_classic_group(const struct joining *joining, struct consumer_member *member, bool changed)
 {
     struct consumer_group *consumer = joining->group->consumer;
@@ -196,7 +198,7 @@ void consumer_classic_join(struct shard *shard, struct group *group, struct shar
     error = check_consumer_join(&joining, &member);
     if (error == KAFKA_NONE && embedded_read_subscription(joining.body->protocols[0].metadata, shard->image,
                                                           shard->scratch, &joining.subscription) != PST_OK)
-        error = KAFKA_UNKNOWN_SERVER_ERROR; /* as Kafka says it */
+        error = KAFKA_UNKNOWN_SERVER_ERROR; /* the error that Kafka returns */
     if (error == KAFKA_NONE)
         join_classic_member(&joining, member);
     else
@@ -219,7 +221,7 @@ static int16_t find_classic(const struct consumer_group *consumer, struct str id
     return generation == (*ret)->epoch ? KAFKA_NONE : KAFKA_ILLEGAL_GENERATION;
 }
 
-/* It must join again within its rebalance timeout. */
+/* The member must rejoin within its rebalance timeout. */
 static void expect_join(struct shard *shard, struct consumer_member *member)
 {
     if (!shard_timer_is_running(&member->rebalance))
@@ -272,7 +274,7 @@ void consumer_classic_sync(struct shard *shard, struct group *group, struct shar
     arena_clear(shard->scratch);
 }
 
-/* Whether other members still own some of its target. */
+/* Returns true if other members still own part of this member's target. */
 static bool waits_for_others(const struct consumer_member *member)
 {
     for (size_t i = 0; i < member->target.count; i++) {
@@ -315,7 +317,7 @@ static int16_t find_leaving(const struct consumer_group *consumer,
 {
     if (identity->member_id.length > 0 || str_is_null(identity->group_instance_id))
         return consumer_check_member(consumer, identity->member_id, identity->group_instance_id, ret);
-    *ret = consumer_member_find_static(consumer, identity->group_instance_id); /* an administrator's */
+    *ret = consumer_member_find_static(consumer, identity->group_instance_id); /* from an admin client */
     return *ret == NULL ? KAFKA_UNKNOWN_MEMBER_ID : KAFKA_NONE;
 }
 

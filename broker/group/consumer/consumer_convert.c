@@ -1,5 +1,5 @@
-/* Groups that change their protocol while members are in them: when the first member of the consumer protocol
- * joins a classic group, and when the last one leaves a consumer group. */
+/* Online conversion between the protocols. A classic group is upgraded when the first member with the
+ * consumer protocol joins, and a consumer group is downgraded when the last such member leaves. */
 #include "broker/group/classic/classic.h"
 #include "broker/group/consumer/consumer.h"
 #include "broker/group/consumer/consumer_protocol.h"
@@ -9,7 +9,7 @@
 
 #include <strings.h>
 
-/* Whether group.consumer.migration.policy allows this direction. */
+/* Returns true if group.consumer.migration.policy allows this direction. */
 static bool policy_allows(const struct shard *shard, const char *way)
 {
     const char *policy = shard->env->options->group_consumer_migration_policy;
@@ -24,8 +24,8 @@ bool consumer_takes_classic_members(const struct shard *shard)
 
 /* ---- classic to consumer ---- */
 
-/* A classic member as the consumer protocol describes it.  Everything is copied: the classic group is freed
- * before this is used. */
+/* A classic member in the terms of the consumer protocol. Everything is copied, because the classic group
+ * is freed before this is used. */
 struct converted {
     struct classic_member_spec spec;
     struct embedded_subscription subscription;
@@ -64,7 +64,7 @@ static enum pst_status convert_member(const struct shard *shard, const struct cl
                : embedded_read_assignment(member->assignment, shard->image, arena, &ret->assigned);
 }
 
-/* PST_OK, or why its members cannot be understood. */
+/* Returns an error if a member's subscription or assignment cannot be converted. */
 static enum pst_status convert_members(const struct shard *shard, const struct classic_group *classic,
                                        struct converted **ret)
 {
@@ -125,7 +125,7 @@ static void add_converted(struct shard *shard, struct group *group, const struct
     consumer_start_session(shard, member);
 }
 
-/* Members that a crash in the middle leaves out will join again. */
+/* If a crash interrupts this, the members that were not written will rejoin. */
 static void write_all(struct shard *shard, const struct consumer_group *consumer)
 {
     consumer_write_group(shard, consumer);
@@ -145,10 +145,10 @@ bool consumer_upgrade(struct shard *shard, struct group *group)
     int32_t generation = group->classic == NULL ? 0 : group->classic->generation;
 
     if (count > 0 && convert_members(shard, group->classic, &members) != PST_OK)
-        return false; /* consumer_check_upgrade has seen that they can be */
+        return false; /* consumer_check_upgrade has verified that they convert */
     if (group->classic != NULL)
         group->protocol->write_tombstones(shard, group);
-    /* members that wait for a rebalance are told to join again, and then join the new group */
+    /* Members that are waiting for a rebalance are told to rejoin, and then join the upgraded group. */
     group_clear_members(shard, group, KAFKA_REBALANCE_IN_PROGRESS);
     if (consumer_begin(shard, group) == NULL)
         return false;
@@ -175,7 +175,8 @@ static bool add_classic(struct shard *shard, struct group *group, const struct c
     return true;
 }
 
-/* The member as the classic protocol describes it, and its assignment as its client encodes one. */
+/* Describes the member in the terms of the classic protocol, and encodes its assignment as its client
+ * would. */
 static bool describe_as_classic(const struct shard *shard, const struct consumer_member *member,
                                 struct classic_member_spec *spec, struct str *assignment)
 {

@@ -11,7 +11,7 @@ static void check_group_change(struct shard *shard, enum pst_status status)
         shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
 }
 
-/* ---- topics subscribed to: how many members and patterns want each ---- */
+/* ---- subscribed topics, with the number of members and patterns for each ---- */
 
 /* The map's values are the counts themselves. */
 static void count_topic(struct shard *shard, struct consumer_group *consumer, struct str name, int change)
@@ -200,8 +200,8 @@ static void own_partitions(struct shard *shard, struct consumer_member *member,
             shard, hashmap_put(member->group->consumer->owners, owner_key_of(&set->items[i], &key), member));
 }
 
-/* When a log is replayed, the record of the next owner may come before the one that takes the partition from
- * the last. */
+/* During replay, the record of a partition's next owner may come before the record that takes it from the
+ * previous owner. */
 static void disown(struct consumer_member *member, const struct partition_set *set)
 {
     struct consumer_group *consumer = member->group->consumer;

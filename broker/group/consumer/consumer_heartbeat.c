@@ -1,4 +1,4 @@
-/* ConsumerGroupHeartbeat: members join, change their subscription, say what they have, leave. */
+/* ConsumerGroupHeartbeat: members join, change their subscription, report their partitions, and leave. */
 #include "broker/group/consumer/assignor.h"
 #include "broker/group/consumer/consumer.h"
 #include "broker/group/core/group_config.h"
@@ -10,7 +10,7 @@
 #include "msg/consumer_group_heartbeat.h"
 
 #define EPOCH_JOIN         0
-#define VERSION_OF_OWN_IDS 1 /* since this version members make their own id */
+#define VERSION_OF_OWN_IDS 1 /* from this version on, members generate their own id */
 
 typedef struct consumer_group_heartbeat_request heartbeat_request;
 typedef struct consumer_group_heartbeat_response heartbeat_response;
@@ -21,11 +21,11 @@ struct heartbeat {
     struct shard_request *request;
     const heartbeat_request *body;
     struct str member_id;
-    struct partition_set owned; /* what the member says it has, when body->topic_partitions_count >= 0 */
+    struct partition_set owned; /* as reported; valid if body->topic_partitions_count >= 0 */
     char regex_error[REGEX_ERROR_BYTES];
 };
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static void refuse_member(struct heartbeat *heartbeat, int16_t error, const char *text)
 {
@@ -67,7 +67,7 @@ static void answer_heartbeat(struct heartbeat *heartbeat, const struct consumer_
     shard_answer(shard, heartbeat->request, &response);
 }
 
-/* ---- what a request may say ---- */
+/* ---- validating the request ---- */
 
 static bool is_blank_id(struct str s)
 {
@@ -77,7 +77,7 @@ static bool is_blank_id(struct str s)
     return !str_is_null(s);
 }
 
-/* Why the request is invalid; NULL: it is valid. */
+/* Returns the error message for an invalid request, or NULL. */
 static const char *find_mistake(const heartbeat_request *body, int16_t version)
 {
     bool needs_id =
@@ -120,7 +120,7 @@ static bool read_owned(struct heartbeat *heartbeat)
     return true;
 }
 
-/* A subscription that makes the member's record larger than a batch may be. */
+/* Returns true if the subscription would make the member's record larger than the batch limit. */
 static bool is_subscription_too_large(const struct heartbeat *heartbeat)
 {
     const heartbeat_request *body = heartbeat->body;
@@ -131,15 +131,15 @@ static bool is_subscription_too_large(const struct heartbeat *heartbeat)
     return size > heartbeat->shard->env->batch_bytes_max;
 }
 
-/* ---- whether the member may ---- */
+/* ---- validating the member ---- */
 
 static const struct partition_set *owned_of(const struct heartbeat *heartbeat)
 {
     return heartbeat->body->topic_partitions_count < 0 ? NULL : &heartbeat->owned;
 }
 
-/* When the answer with the newer epoch was lost, the member sends the previous one again; it must not claim
- * partitions that it was not assigned. */
+/* If the response with the new epoch was lost, the member sends the previous epoch again. That is valid
+ * unless it claims partitions that it was not assigned. */
 static bool epoch_is_valid(const struct heartbeat *heartbeat, const struct consumer_member *member)
 {
     int32_t epoch = heartbeat->body->member_epoch;
@@ -149,7 +149,8 @@ static bool epoch_is_valid(const struct heartbeat *heartbeat, const struct consu
                                       owned != NULL && partition_set_within(owned, &member->assigned));
 }
 
-/* KAFKA_NONE, or why it is refused.  *ret: the member, or the one with its instance id; NULL: it is new. */
+/* Returns KAFKA_NONE or the error. *ret is the existing member with this id or instance id, or NULL if the
+ * member is new. */
 static int16_t find_member(const struct heartbeat *heartbeat, const struct consumer_group *consumer,
                            struct consumer_member **ret)
 {
@@ -192,7 +193,7 @@ static int16_t check_pattern(struct heartbeat *heartbeat, const struct group *gr
                                    : KAFKA_UNKNOWN_SERVER_ERROR;
 }
 
-/* Nothing has changed yet when this refuses. */
+/* Runs before any state changes, so an error leaves the group untouched. */
 static int16_t check_heartbeat(struct heartbeat *heartbeat, struct group *group)
 {
     struct consumer_member *member;
@@ -210,9 +211,9 @@ static int16_t check_heartbeat(struct heartbeat *heartbeat, struct group *group)
     return error != KAFKA_NONE ? error : check_pattern(heartbeat, group);
 }
 
-/* ---- the member as it wants to be ---- */
+/* ---- updating the member ---- */
 
-/* The group, made or converted where it is not one of this protocol.  NULL: the shard has failed. */
+/* Returns the consumer group, creating or upgrading it if necessary, or NULL if the shard has failed. */
 static struct group *enter_consumer_group(struct heartbeat *heartbeat)
 {
     struct shard *shard = heartbeat->shard;
@@ -233,7 +234,8 @@ static bool change_text(struct shard *shard, struct str *text, struct str value)
     return true;
 }
 
-/* Fields that are missing stay as they are.  True: something other than the subscription has changed. */
+/* Fields that the request omits stay unchanged. Returns true if something other than the subscription has
+ * changed. */
 static bool change_details(struct heartbeat *heartbeat, struct consumer_member *member)
 {
     const heartbeat_request *body = heartbeat->body;
@@ -266,7 +268,7 @@ static struct consumer_member *join_consumer_member(struct heartbeat *heartbeat,
     int16_t error = find_member(heartbeat, group->consumer, &member);
 
     *is_new = member == NULL;
-    if (error != KAFKA_NONE) /* it was checked before anything changed */
+    if (error != KAFKA_NONE) /* cannot happen: check_heartbeat has passed */
         shard_fail(heartbeat->shard, KAFKA_UNKNOWN_SERVER_ERROR);
     else if (member == NULL)
         member = consumer_admit(heartbeat->shard, group, heartbeat->member_id);
@@ -300,13 +302,14 @@ static void serve_heartbeat(struct heartbeat *heartbeat)
     assigned_changed = consumer_reconcile(shard, member, owned_of(heartbeat), change.changed);
     consumer_resolve_if_due(shard, group->consumer, heartbeat->request);
     consumer_start_session(shard, member);
-    /* a member sends every field when it does not know what became of its last request */
+    /* A member sends every field if it does not know the outcome of its last request. */
     is_whole = body->rebalance_timeout_ms != -1 && body->topic_partitions_count >= 0 &&
                (body->subscribed_topic_names_count >= 0 || !str_is_null(body->subscribed_topic_regex));
     answer_heartbeat(heartbeat, member, body->member_epoch == EPOCH_JOIN || is_whole || assigned_changed);
 }
 
-/* Whether nothing has to be written for it: a member at rest only keeps its session alive. */
+/* Returns true if the heartbeat only keeps a stable member's session alive, so that nothing has to be
+ * written. */
 static bool is_at_rest(const heartbeat_request *body, const struct consumer_member *member)
 {
     return member != NULL && body->member_epoch != EPOCH_JOIN && body->subscribed_topic_names_count < 0 &&
@@ -314,8 +317,8 @@ static bool is_at_rest(const heartbeat_request *body, const struct consumer_memb
            member->epoch == member->group->consumer->assignment_epoch;
 }
 
-/* Too few replicas are in sync.  True: the heartbeat has been refused; a member is there all the same, and
- * its session goes on. */
+/* Rejects a heartbeat that needs a write while the shard has too few in-sync replicas, and returns true if
+ * it did. The member is evidently alive, so its session is still extended. */
 static bool refuse_change(struct heartbeat *heartbeat, const struct group *group)
 {
     struct consumer_member *member = NULL;
@@ -335,7 +338,7 @@ static bool refuse_change(struct heartbeat *heartbeat, const struct group *group
 
 /* ---- leaving ---- */
 
-/* The instance will come back: it keeps its partitions until its session ends. */
+/* A static member that will return keeps its partitions until its session expires. */
 static void leave_for_a_while(struct shard *shard, struct consumer_member *member)
 {
     static const struct partition_set nothing = {NULL, 0};
@@ -399,7 +402,7 @@ static void run_heartbeat(struct heartbeat *heartbeat)
     } else if (body->member_epoch < 0) {
         leave_consumer_group(heartbeat);
     } else if (is_subscription_too_large(heartbeat)) {
-        refuse_member(heartbeat, KAFKA_UNKNOWN_SERVER_ERROR, /* as Kafka says it */
+        refuse_member(heartbeat, KAFKA_UNKNOWN_SERVER_ERROR, /* the error that Kafka returns */
                       "the subscription is larger than max.message.bytes of " OFFSETS_TOPIC);
     } else if (!read_owned(heartbeat)) {
         shard_refuse(heartbeat->shard, heartbeat->request, KAFKA_UNKNOWN_SERVER_ERROR);
@@ -421,7 +424,7 @@ void consumer_heartbeat(struct shard *shard, struct shard_request *request)
     struct uuid uuid;
 
     heartbeat.member_id = heartbeat.body->member_id;
-    if (heartbeat.member_id.length == 0) { /* version 0: the coordinator makes one */
+    if (heartbeat.member_id.length == 0) { /* version 0: the coordinator generates the id */
         uuid = uuid_random();
         uuid_format(&uuid, id);
         heartbeat.member_id = str_of(id);

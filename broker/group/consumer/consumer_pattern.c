@@ -1,8 +1,8 @@
-/* Which topics the patterns of a group match.
+/* Resolves a group's regular expressions to topics.
  *
- * A worker matches them after the heartbeat that needs it, so that no other group waits; members learn of the
- * topics with a later heartbeat, as with Kafka.  The time it takes is limited for each name (regex.h) and for
- * each group, and a group pauses between two matchings. */
+ * A worker does the matching after the heartbeat that requires it, so that no other group has to wait. As
+ * in Kafka, members learn of the topics in a later heartbeat. The time is limited per name (regex.h) and
+ * per group, and a group pauses between two runs. */
 #include "broker/group/consumer/consumer.h"
 #include "broker/metadata/image/image.h"
 #include "broker/security/authorizer.h"
@@ -12,17 +12,17 @@
 
 #include <stdlib.h>
 
-#define PAUSE_MS          10000   /* between two matchings of a group */
-#define INTERVAL_MS       600000  /* after which patterns are matched again, whether topics are new or not */
-#define GROUP_US_MAX      1000000 /* for all patterns of a group; a hundred thousand topics take a tenth */
-#define RESULTS_BYTES_MAX (64u << 20) /* texts and matches of all patterns of a group */
+#define PAUSE_MS          10000   /* minimum time between two runs for a group */
+#define INTERVAL_MS       600000  /* patterns are matched again after this time, even without new topics */
+#define GROUP_US_MAX      1000000 /* for all patterns of a group; 100,000 topics take a tenth of it */
+#define RESULTS_BYTES_MAX (64u << 20) /* for the text and matches of all patterns of a group */
 
-/* A pattern and what it matches; the names are the image's. */
+/* A pattern and the topics that it matches. The names point into the image. */
 struct match {
     struct str text;
     struct str *topics;
     uint32_t count;
-    bool known; /* it was matched within the limits */
+    bool known; /* matching finished within the limits */
 };
 
 struct matching {
@@ -31,18 +31,18 @@ struct matching {
     const struct metadata_image *image; /* held */
     struct arena *arena;
     struct str group_id;
-    struct principal *principal; /* referenced: on whose behalf */
+    struct principal *principal; /* referenced; matching authorizes as this principal */
     const struct authorizer *authorizer;
     int64_t begun_ms; /* wall clock */
     struct match *matches;
     uint32_t count;
 
-    /* of the current pattern */
+    /* for the current pattern */
     struct regex *regex;
     struct str *names; /* room for every topic */
     uint32_t name_count;
     int64_t end_us;
-    unsigned given_up; /* names whose match was given up */
+    unsigned given_up; /* names that were too expensive to match */
     bool late;
 };
 
@@ -109,14 +109,14 @@ static void matching_free(struct matching *matching)
     free(matching);
 }
 
-/* True: the pattern matches other topics than before. */
+/* Returns true if the pattern's topics have changed. */
 static bool take_match(struct shard *shard, struct consumer_group *consumer, const struct matching *matching,
                        const struct match *match)
 {
     struct consumer_pattern *pattern = consumer_pattern_find(consumer, match->text);
     bool first, changed;
 
-    if (!match->known) /* what it matched before stays */
+    if (!match->known) /* its previous matches stay */
         consumer->patterns_changed = true;
     if (!match->known || pattern == NULL)
         return false;
@@ -145,7 +145,7 @@ static void matching_done(struct shard *shard, struct shard_task *task)
     matching_free(matching);
 }
 
-/* NULL: out of memory; the next heartbeat tries again. */
+/* Returns NULL if memory runs out; the next heartbeat tries again. */
 static struct matching *matching_new(const struct shard *shard, const struct consumer_group *consumer,
                                      const struct shard_request *request)
 {

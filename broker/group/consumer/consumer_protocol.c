@@ -8,7 +8,7 @@
 
 #define ASSIGNMENT_BYTES_MAX (64u << 20)
 
-/* The version, then the fields; what newer versions add comes after those known here. */
+/* Decodes the version and then the fields. Newer versions only append fields, which are ignored. */
 static enum pst_status read_message(struct str bytes, const struct message_schema *schema,
                                     struct arena *arena, void *ret, int16_t *ret_version)
 {

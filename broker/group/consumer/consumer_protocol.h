@@ -1,5 +1,7 @@
-/* What consumers put into the opaque bytes of the classic protocol: subscriptions and assignments.
- * Pure functions; memory from the caller's arena. */
+/* Kafka's ConsumerProtocol: the subscriptions and assignments that consumers embed in the opaque bytes of
+ * the classic protocol.
+ *
+ * These are pure functions that allocate in the caller's arena. */
 #ifndef PENSTOCK_BROKER_GROUP_CONSUMER_CONSUMER_PROTOCOL_H
 #define PENSTOCK_BROKER_GROUP_CONSUMER_CONSUMER_PROTOCOL_H
 
@@ -15,14 +17,15 @@ struct embedded_subscription {
     struct partition_set owned;
 };
 
-/* Topics the image does not know are left out of partitions.  PST_INVALID, PST_TRUNCATED: not what a consumer
- * writes; PST_FULL: over the arena's budget. */
+/* Owned partitions of topics that are not in the image are left out. Returns PST_INVALID or PST_TRUNCATED
+ * if the bytes are not a consumer's subscription, and PST_FULL if the arena's budget is exhausted. */
 MUST_CHECK enum pst_status embedded_read_subscription(struct str bytes, const struct metadata_image *image,
                                                       struct arena *arena, struct embedded_subscription *ret);
-/* PST_UNSUPPORTED: it holds data that only the clients' own assignor understands. */
+/* Returns PST_UNSUPPORTED if the assignment has user data, which only the clients' own assignor
+ * understands. */
 MUST_CHECK enum pst_status embedded_read_assignment(struct str bytes, const struct metadata_image *image,
                                                     struct arena *arena, struct partition_set *ret);
-/* In the version of the member's subscription.  Null: out of memory. */
+/* `version` is that of the member's subscription. Returns a null string if memory runs out. */
 struct str embedded_write_assignment(const struct partition_set *set, int16_t version,
                                      const struct metadata_image *image, struct arena *arena);
 

@@ -1,8 +1,9 @@
-/* A member on its way to its target assignment.
+/* Reconciliation: moves a member towards its target assignment. A step sorts the partitions into three
+ * sets:
  *
- *   keep  assigned and in the target
- *   let   assigned, not in the target: the member owns them, and stays in its epoch, until it has let them go
- *   get   in the target and free; it gets later what other members still own */
+ *   keep    assigned and in the target
+ *   revoke  assigned but not in the target; the member keeps them, and its epoch, until it has revoked them
+ *   add     in the target and free; partitions that other members still own follow later */
 #include "broker/group/consumer/consumer.h"
 #include "broker/metadata/image/image.h"
 #include "protocol/error_codes.h"
@@ -11,7 +12,7 @@ struct step {
     struct partition_set keep;
     struct partition_set let;
     struct partition_set get;
-    bool others_have_some; /* of the target */
+    bool others_have_some; /* other members still own part of the target */
 };
 
 static bool step_init(struct step *step, const struct consumer_member *member, struct arena *arena)
@@ -32,7 +33,7 @@ static void put_owned_partition(struct partition_set *set, const struct owned_pa
     set->items[set->count++].epoch = epoch;
 }
 
-/* The last answer is kept: sets are sorted by topic, so the next question is mostly the same. */
+/* Caches the last lookup. Sets are sorted by topic, so the next lookup is usually the same. */
 struct subscription {
     const struct shard *shard;
     const struct consumer_member *member;
@@ -54,7 +55,8 @@ static bool is_partition_subscribed(struct subscription *s, const struct owned_p
     return s->subscribed;
 }
 
-/* Compares what the member has with its target; topics it does not subscribe to count as not in it. */
+/* Compares the member's assignment with its target. Topics that it does not subscribe to count as not in
+ * the target. */
 static void compare_target(const struct shard *shard, const struct consumer_member *member, struct step *step)
 {
     const struct partition_set *assigned = &member->assigned, *target = &member->target;
@@ -83,13 +85,13 @@ static void compare_target(const struct shard *shard, const struct consumer_memb
     }
 }
 
-/* Whether the member has some of these still, as far as it says. */
+/* Returns true if the member reports a partition of `set`, or may have one because it reports nothing. */
 static bool has_some(const struct partition_set *owned, const struct partition_set *set)
 {
     return set->count > 0 && (owned == NULL || partition_set_touches(owned, set));
 }
 
-/* The member's new state.  True: what it is assigned has changed. */
+/* Sets the member's new state. Returns true if its assignment has changed. */
 static bool become(struct shard *shard, struct consumer_member *member, enum consumer_state state,
                    int32_t epoch, const struct partition_set *assigned, const struct partition_set *revoking)
 {
@@ -103,7 +105,7 @@ static bool become(struct shard *shard, struct consumer_member *member, enum con
     member->epoch = epoch;
     consumer_member_set_partitions(shard, member, assigned, revoking);
     consumer_write_current(shard, member);
-    if (member->classic) /* it has a time limit for joining again instead */
+    if (member->classic) /* it has a deadline to rejoin instead */
         return assigned_changed;
     if (state == CONSUMER_UNREVOKED)
         shard_timer_start(shard, &member->rebalance, member->rebalance_timeout_ms);
@@ -112,7 +114,7 @@ static bool become(struct shard *shard, struct consumer_member *member, enum con
     return assigned_changed;
 }
 
-/* Towards the latest target. */
+/* Moves the member towards the latest target. */
 static bool advance_member(struct shard *shard, struct consumer_member *member,
                            const struct partition_set *owned, struct step *step)
 {
@@ -128,7 +130,7 @@ static bool advance_member(struct shard *shard, struct consumer_member *member,
                   member->group->consumer->assignment_epoch, &step->keep, &nothing);
 }
 
-/* No newer target, but topics the member has just unsubscribed from: it gives them up at once. */
+/* Without a newer target, revokes at once the topics that the member has just unsubscribed from. */
 static bool revoke_unsubscribed(struct shard *shard, struct consumer_member *member,
                                 const struct partition_set *owned, struct step *step)
 {

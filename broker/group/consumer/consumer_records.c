@@ -1,4 +1,4 @@
-/* The records of a consumer group, written from memory and read back into it. */
+/* Writes the records of a consumer group, and replays them. */
 #include "broker/group/consumer/consumer.h"
 
 #include "protocol/error_codes.h"
@@ -16,7 +16,7 @@
 typedef struct consumer_group_current_member_assignment_value_topic_partitions current_topic;
 typedef struct consumer_group_target_assignment_member_value_topic_partition target_topic;
 
-/* Every record of ours has version 0. */
+/* All these records are written in version 0. */
 #define WRITE(shard, type, name, key, value)                                                                 \
     shard_write(shard, type, &name##_key_schema, key, &name##_value_schema, 0, value)
 #define WRITE_GONE(shard, type, name, key) shard_write(shard, type, &name##_key_schema, key, NULL, 0, NULL)
@@ -178,7 +178,7 @@ void consumer_write_old_metadata_gone(struct shard *shard, struct consumer_group
     consumer->has_old_metadata = false;
 }
 
-/* In the order in which Kafka must read them. */
+/* Writes the tombstones in the order in which Kafka must read them. */
 void consumer_write_tombstones(struct shard *shard, struct group *group)
 {
     struct consumer_group *consumer = group->consumer;
@@ -205,7 +205,7 @@ void consumer_write_tombstones(struct shard *shard, struct group *group)
 
 #define DECODE(shard, schema, bytes, ret) decode(shard, &schema##_schema, bytes, ret)
 
-/* A value: its version, then its fields. */
+/* Decodes a record's value: its version, then its fields. */
 static enum pst_status decode(struct shard *shard, const struct message_schema *schema, struct str bytes,
                               void *ret)
 {
@@ -215,7 +215,8 @@ static enum pst_status decode(struct shard *shard, const struct message_schema *
     return message_decode(schema, version, &reader, shard->scratch, ret);
 }
 
-/* The group a value belongs to; members of the other protocol are removed, for this record is newer. */
+/* Returns the group that a record belongs to. Members of the other protocol are removed, because this
+ * record is newer. */
 static struct consumer_group *get_group(struct shard *shard, struct str id)
 {
     struct group *group = group_get(shard, id);
@@ -291,7 +292,7 @@ static enum pst_status replay_target(struct shard *shard, struct consumer_member
     return PST_OK;
 }
 
-/* Records of Kafka before 4.3 have no epochs: the member's stands for them. */
+/* Records from Kafka before 4.3 have no per-partition epochs, so the member epoch is used. */
 static enum pst_status current_set(struct shard *shard, const current_topic *topics, int32_t count,
                                    int32_t member_epoch, struct partition_set *ret)
 {
@@ -405,8 +406,8 @@ static void replay_member_tombstone(struct shard *shard, enum group_record type,
     }
 }
 
-/* In a compacted log records stand in the order in which they were last written: the first one that names a
- * group, a member or a pattern makes it. */
+/* In a compacted log, records are in the order of their last update. So the first record that names a
+ * group, a member or a pattern creates it. */
 static enum pst_status replay_consumer_value(struct shard *shard, enum group_record type,
                                              const struct consumer_group_member_metadata_key *key,
                                              struct str value)
@@ -453,7 +454,7 @@ enum pst_status consumer_replay(struct shard *shard, enum group_record type, str
 {
     bool of_group =
         type == RECORD_CONSUMER_GROUP || type == RECORD_CONSUMER_PARTITIONS || type == RECORD_CONSUMER_TARGET;
-    /* keys are the group's id, or that and the member's id (or the pattern), whatever the type */
+    /* Whatever the type, a key is the group id, optionally followed by the member id or the pattern. */
     const struct message_schema *schema =
         of_group ? &consumer_group_metadata_key_schema : &consumer_group_member_metadata_key_schema;
     struct consumer_group_member_metadata_key key = {.member_id = str_null()};

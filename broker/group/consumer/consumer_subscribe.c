@@ -1,4 +1,4 @@
-/* What joining means for members of both protocols: their identity, and their subscription. */
+/* The part of joining that members of both protocols share: their identity and their subscription. */
 #include "broker/group/consumer/consumer.h"
 #include "protocol/error_codes.h"
 

@@ -9,9 +9,9 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#define RACKS_MAX 64 /* of one partition; more replicas than anybody has */
+#define RACKS_MAX 64 /* per partition; more replicas than any cluster has */
 
-/* Numbers are hashed little endian, texts as UTF-16 followed by their length. */
+/* Numbers are hashed in little-endian order, and strings as UTF-16 followed by their length. */
 static void hash_u32(XXH3_state_t *state, uint32_t v)
 {
     v = htole32(v);

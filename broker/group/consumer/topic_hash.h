@@ -1,6 +1,6 @@
-/* One number for a group's topics: their ids, names, partition counts and racks.  When it changes, the group
- * needs another assignment.  Kafka 4.3 computes the same, so that a group needs none when Kafka takes over
- * the directory. */
+/* A hash of a group's topics: their ids, names, partition counts and racks. When it changes, the group
+ * needs a new assignment. Kafka 4.3 computes the same hash, so a group does not rebalance when Kafka takes
+ * over the directory. */
 #ifndef PENSTOCK_BROKER_GROUP_CONSUMER_TOPIC_HASH_H
 #define PENSTOCK_BROKER_GROUP_CONSUMER_TOPIC_HASH_H
 
@@ -9,7 +9,7 @@
 struct metadata_image;
 struct metadata_topic;
 
-/* topics: ascending by name. */
+/* `topics` must be sorted by name. */
 uint64_t topic_hash_all(const struct metadata_image *image, const struct metadata_topic *const *topics,
                         uint32_t count);
 

@@ -3,7 +3,7 @@
 #include "broker/group/core/kept_configs.h"
 #include "broker/metadata/image/image.h"
 
-#define HEARTBEATS_OF_SESSION 3 /* when the settings do not fit each other */
+#define HEARTBEATS_OF_SESSION 3 /* heartbeats per session if the two settings conflict */
 
 const struct group_config_row group_config_rows[GROUP_CONFIG_COUNT] = {
     {"consumer.assignment.interval.ms", "group.consumer.assignment.interval.ms",
@@ -14,7 +14,7 @@ const struct group_config_row group_config_rows[GROUP_CONFIG_COUNT] = {
      "group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms"},
 };
 
-/* As OPTION_NOW, by name. */
+/* Like OPTION_NOW, but by key. */
 static int64_t option_value(const struct broker_options *options, const char *key)
 {
     const char *field = (const char *)options + options_find(key)->offset;
@@ -34,7 +34,7 @@ static int32_t value_of_group(enum group_config which, struct str group_id,
                                    str_of(row->name));
     if (str_is_null(text) || !str_parse_i64(text, &value))
         return (int32_t)option_value(options, row->option);
-    /* the limits may have changed since it was set */
+    /* The limits may have changed since the value was set. */
     limit = option_value(options, row->option_min);
     if (value < limit)
         return (int32_t)limit;
@@ -50,7 +50,7 @@ int32_t group_config_get(enum group_config which, struct str group_id, const str
 
     if (which != GROUP_CONSUMER_HEARTBEAT_INTERVAL_MS)
         return value;
-    /* one of the two may be the daemon's, and have changed since the other was set */
+    /* One of the two may be the broker's default, and may have changed since the other was set. */
     session_ms = value_of_group(GROUP_CONSUMER_SESSION_TIMEOUT_MS, group_id, image, options);
     return value < session_ms ? value : session_ms / HEARTBEATS_OF_SESSION;
 }
@@ -81,7 +81,7 @@ static enum pst_status check_value(struct str name, struct str value, const stru
     return PST_INVALID;
 }
 
-/* The value of a group with these settings; they have been checked. */
+/* Returns the value that results from these settings, which have been validated. */
 static int64_t value_among(const struct metadata_config *configs, unsigned count, enum group_config which,
                            const struct broker_options *options)
 {

@@ -1,5 +1,5 @@
-/* Settings of single groups (the GROUP resource of DescribeConfigs and IncrementalAlterConfigs).  The
- * daemon's options are the defaults.  Any thread. */
+/* Per-group settings: the GROUP resource of DescribeConfigs and IncrementalAlterConfigs. The broker's
+ * options supply the defaults. Thread: any. */
 #ifndef PENSTOCK_BROKER_GROUP_CORE_GROUP_CONFIG_H
 #define PENSTOCK_BROKER_GROUP_CORE_GROUP_CONFIG_H
 
@@ -18,19 +18,19 @@ enum group_config {
 
 struct group_config_row {
     const char *name;   /* "consumer.session.timeout.ms" */
-    const char *option; /* of the daemon, which holds the default */
+    const char *option; /* the broker option that holds the default */
     const char *option_min;
     const char *option_max;
 };
 
-extern const struct group_config_row group_config_rows[GROUP_CONFIG_COUNT]; /* ascending by name */
+extern const struct group_config_row group_config_rows[GROUP_CONFIG_COUNT]; /* sorted by name */
 
-/* The value in force, within the daemon's limits, and with time for several heartbeats in a session.  image
- * may be NULL. */
+/* Returns the effective value, clamped to the broker's limits. A heartbeat interval that is not below the
+ * session timeout is reduced to a third of it. `image` may be NULL. */
 int32_t group_config_get(enum group_config which, struct str group_id, const struct metadata_image *image,
                          const struct broker_options *options);
-/* All settings of a group.  PST_INVALID: one does not exist, has an invalid value, or contradicts another;
- * the reason is appended. */
+/* Validates all settings of a group. Returns PST_INVALID, and appends to `reason`, if a setting is
+ * unknown, has an invalid value or contradicts another. */
 MUST_CHECK enum pst_status group_config_check(const struct metadata_config *configs, unsigned count,
                                               const struct broker_options *options, struct buf *reason);
 

@@ -2,7 +2,7 @@
 
 #define BY_DURATION "by_duration:"
 
-/* Ranges: what a Kafka with its defaults takes. */
+/* The ranges are the ones that Kafka accepts with its default configuration. */
 static const struct kept_config configs[] = {
     {"share.assignment.interval.ms", NULL, 0, 15000},
     {"share.auto.offset.reset", " earliest latest ", 0, 0},

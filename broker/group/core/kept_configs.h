@@ -1,5 +1,6 @@
-/* Settings of share and streams groups.  This version serves no such groups, but it keeps their settings, so
- * that tools can set them and a Kafka that takes over the directory finds them.  Any thread. */
+/* Settings of share and streams groups. Penstock does not support such groups, but it stores their
+ * settings, so that tools can set them and a Kafka broker that takes over the directory finds them.
+ * Thread: any. */
 #ifndef PENSTOCK_BROKER_GROUP_CORE_KEPT_CONFIGS_H
 #define PENSTOCK_BROKER_GROUP_CORE_KEPT_CONFIGS_H
 
@@ -10,13 +11,13 @@
 
 struct kept_config {
     const char *name;
-    const char *words; /* values it may have, between blanks; NULL: a number */
+    const char *words; /* the allowed values, surrounded by spaces; NULL for a number */
     int64_t min, max;
 };
 
-/* NULL: there is no such setting. */
+/* Returns NULL if there is no such setting. */
 const struct kept_config *kept_config_find(struct str name);
-/* PST_INVALID: the reason is appended. */
+/* Returns PST_INVALID, and appends to `reason`, if the value is not allowed. */
 MUST_CHECK enum pst_status kept_config_check(const struct kept_config *config, struct str value,
                                              struct buf *reason);
 

@@ -1,4 +1,4 @@
-/* Names (of topics) in one block of memory: ascending, without duplicates.  Thread: its owner only. */
+/* A sorted set of topic names in one block of memory. Thread: its owner only. */
 #ifndef PENSTOCK_BROKER_GROUP_CORE_NAME_SET_H
 #define PENSTOCK_BROKER_GROUP_CORE_NAME_SET_H
 
@@ -10,7 +10,7 @@ struct name_set {
     uint32_t count;
 };
 
-/* Replaces *set by copies of the names, given in any order.  PST_NOMEM: unchanged. */
+/* Replaces *set with copies of the names, which may be in any order. On PST_NOMEM, *set is unchanged. */
 MUST_CHECK enum pst_status name_set_assign(struct name_set *set, const struct str *names, uint32_t count);
 void name_set_free(struct name_set *set); /* leaves it empty */
 bool name_set_has(const struct name_set *set, struct str name);

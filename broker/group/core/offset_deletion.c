@@ -1,4 +1,4 @@
-/* Deletes committed offsets: when a client asks for it, when their topic is deleted, and when they expire. */
+/* Deletes committed offsets: on a client's request, when their topic is deleted, and when they expire. */
 #include "broker/group/core/offset_requests.h"
 
 #include "broker/group/core/group.h"
@@ -16,7 +16,7 @@
 
 #define MINUTE_MS INT64_C(60000)
 
-/* Each tombstone is an operation of its own, so any number may be written at once. */
+/* Each tombstone is a separate operation, so any number of them can be written in one go. */
 void offset_forget(struct shard *shard, struct group *group, struct str topic, int32_t partition)
 {
     struct offset_commit_key key = {.group = group_id(group), .topic = topic, .partition = partition};
@@ -24,10 +24,11 @@ void offset_forget(struct shard *shard, struct group *group, struct str topic, i
     shard_write(shard, RECORD_OFFSET_COMMIT, &offset_commit_key_schema, &key, NULL, 0, NULL);
     shard_end_operation(shard);
     txn_offsets_remove(group, topic, partition);
-    offsets_remove(&group->offsets, topic, partition); /* last: `topic` may be its own name */
+    offsets_remove(&group->offsets, topic, partition); /* last, because this may free `topic` */
 }
 
-/* From the end, where removing one moves no others.  The topic's name goes with its last offset. */
+/* Works backwards, so that a removal moves no other entries. The topic's name is freed with its last
+ * offset. */
 static void forget_topic_offsets(struct shard *shard, struct group *group, uint32_t index)
 {
     const struct offsets_topic *topic = &group->offsets.topics[index];
@@ -43,7 +44,7 @@ static void forget_all(struct shard *shard, struct group *group)
     while (!list_is_empty(&group->txns) && shard->failure == KAFKA_NONE) {
         const struct txn_offsets *txn = CONTAINER_OF(group->txns.next, struct txn_offsets, of_group);
         const struct offsets_topic *topic = &txn->offsets.topics[txn->offsets.count - 1];
-        char *name = str_dup(topic->name); /* the name goes with the last offset */
+        char *name = str_dup(topic->name); /* the name is freed with the last offset */
 
         if (name == NULL)
             shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR);
@@ -101,7 +102,9 @@ static void forget_missed(struct shard *shard, struct group *group, struct offse
                 continue;
             if (offsets == &group->offsets)
                 offset_forget(shard, group, topic->name, partition);
-            else /* of an open transaction: a restart finds it here again */
+            /* In an open transaction. No tombstone is needed: after a restart, this code drops the offset
+             * again. */
+            else
                 offsets_remove(offsets, topic->name, partition);
         }
     }
@@ -180,7 +183,7 @@ static bool is_offset_expired(const struct group *group, const struct committed 
 {
     int64_t since_ms;
 
-    if (committed->expire_ms >= 0) /* an old client has set the time */
+    if (committed->expire_ms >= 0) /* an old client has set the expiry time */
         return now_ms >= committed->expire_ms;
     since_ms = group->protocol->offset_idle_since_ms(group, committed->commit_ms);
     return since_ms <= now_ms && now_ms - since_ms >= retention_ms;
@@ -215,7 +218,7 @@ static void expire_offsets(struct shard *shard, struct group *group)
 static void expire_groups(struct shard *shard, struct shard_timer *timer)
 {
     size_t count = shard_is_writable(shard) ? hashmap_count(group_table(shard)->groups) : 0;
-    struct group **groups = calloc(count + 1, sizeof(struct group *)); /* forgetting changes the map */
+    struct group **groups = calloc(count + 1, sizeof(struct group *)); /* deleting a group changes the map */
     size_t cursor = 0;
     size_t forgotten = 0;
     void *value;

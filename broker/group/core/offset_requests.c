@@ -11,8 +11,8 @@
 #include "msg/offset_commit_log.h"
 #include "msg/offset_fetch.h"
 
-#define VALUE_VERSION          4 /* what Kafka writes */
-#define VALUE_VERSION_EXPIRING 1 /* the one with a time to expire at */
+#define VALUE_VERSION          4 /* the version that Kafka writes */
+#define VALUE_VERSION_EXPIRING 1 /* the version that has an expiry time */
 
 typedef struct offset_commit_request_partition commit_partition;
 
@@ -90,7 +90,7 @@ enum pst_status offset_replay(struct shard *shard, const struct record_batch_inf
 
 /* ---- OffsetCommit ---- */
 
-/* As Kafka counts it: UTF-16 units of a Java string. */
+/* Returns the length as Kafka counts it: in the UTF-16 units of a Java string. */
 static size_t utf16_length(struct str s)
 {
     size_t length = 0;
@@ -99,7 +99,7 @@ static size_t utf16_length(struct str s)
         uint8_t byte = (uint8_t)s.at[i];
 
         length += (byte & 0xc0) != 0x80; /* the first byte of a character */
-        length += byte >= 0xf0;          /* beyond the basic plane: a pair */
+        length += byte >= 0xf0;          /* outside the basic plane: a surrogate pair */
     }
     return length;
 }
@@ -127,7 +127,7 @@ static int16_t check_partitions(const struct shard *shard, const struct group *g
     return error;
 }
 
-/* A commit for partitions none of which exists is answered without a look at the group, as Kafka does. */
+/* If none of a commit's partitions exists, the group is not checked at all, as in Kafka. */
 static bool has_known_partition(const struct shard *shard, const struct offset_commit_request *commit)
 {
     for (int32_t i = 0; i < commit->topics_count; i++)
@@ -177,7 +177,7 @@ static struct committed committed_of(const commit_partition *partition, int64_t 
                                               : partition->committed_metadata};
 }
 
-/* Writes the records; fills the answer. */
+/* Writes the records and fills the response. Returns false if memory runs out. */
 static bool write_commits(struct shard *shard, const struct shard_request *request,
                           const struct offset_commit_request *commit, int64_t now_ms,
                           struct offset_commit_response *response)
@@ -213,8 +213,8 @@ static bool write_commits(struct shard *shard, const struct shard_request *reque
     return true;
 }
 
-/* The records are written, or will be before the answer leaves: the offsets are known from now on.
- * producer_id -1: no transaction has to end before they are in force. */
+/* Updates the offsets in memory. Their records are written, or will be before the response is sent. A
+ * producer_id of -1 means that the commit is not transactional and takes effect at once. */
 static void apply_commits(struct shard *shard, struct group *group,
                           const struct offset_commit_request *commit, int64_t producer_id, int64_t now_ms,
                           const struct offset_commit_response *response)
@@ -235,8 +235,8 @@ static void apply_commits(struct shard *shard, struct group *group,
     }
 }
 
-/* Ends the operation.  A transactional one is written at once: the log knows whether its producer is fenced.
- */
+/* Ends the operation. A transactional commit is written at once, because only the log knows whether its
+ * producer is fenced. */
 static int16_t end_commit(struct shard *shard, const struct offset_commit_in_txn *txn)
 {
     int16_t error;
@@ -262,7 +262,7 @@ static void commit_group_offsets(struct shard *shard, struct shard_request *requ
     if (error == KAFKA_NONE && group != NULL && !shard_is_writable(shard))
         error = KAFKA_COORDINATOR_NOT_AVAILABLE;
     if (error == KAFKA_NONE && !write_commits(shard, request, commit, now_ms, &response)) {
-        shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR); /* some records may be in the outbox */
+        shard_fail(shard, KAFKA_UNKNOWN_SERVER_ERROR); /* some records may already be in the outbox */
         error = KAFKA_UNKNOWN_SERVER_ERROR;
     }
     if (error == KAFKA_NONE)
@@ -274,7 +274,7 @@ static void commit_group_offsets(struct shard *shard, struct shard_request *requ
         shard_refuse(shard, request, error);
     }
     if (group != NULL)
-        group_drop_if_void(shard, group); /* everything in it was refused */
+        group_drop_if_void(shard, group); /* if all its offsets were rejected */
 }
 
 void offset_commit(struct shard *shard, struct shard_request *request)

@@ -17,7 +17,7 @@ void offsets_free(struct offsets *offsets)
     *offsets = (struct offsets){0};
 }
 
-/* Where the topic is (*ret_found) or belongs. */
+/* Returns the topic's index, or the index at which to insert it if *ret_found is false. */
 static uint32_t topic_place(const struct offsets *offsets, struct str name, bool *ret_found)
 {
     uint32_t from = 0;
@@ -74,7 +74,7 @@ const struct committed *offsets_find(const struct offsets *offsets, struct str n
     return found ? &topic->partitions[at] : NULL;
 }
 
-/* Room for one more element: the grown array, or NULL. */
+/* Makes room for one more element. Returns the array, which may have moved, or NULL if memory runs out. */
 static void *make_offsets_room(void *array, uint32_t count, uint32_t *capacity, size_t element_bytes)
 {
     uint32_t wanted = *capacity == 0 ? 1 : *capacity * 2;

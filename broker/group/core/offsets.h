@@ -1,7 +1,7 @@
 /* The committed offsets of a group.
  *
- * Topics ascending by name, partitions ascending by number: small, found by binary search, and listed in
- * order. */
+ * Topics are sorted by name and partitions by index. The arrays are compact, allow binary search, and list
+ * in order. */
 #ifndef PENSTOCK_BROKER_GROUP_CORE_OFFSETS_H
 #define PENSTOCK_BROKER_GROUP_CORE_OFFSETS_H
 
@@ -15,12 +15,12 @@
 struct committed {
     int64_t offset;
     int64_t commit_ms;
-    int64_t expire_ms; /* -1: by offsets.retention.minutes */
-    int64_t order;     /* a later commit of the shard has a higher one */
+    int64_t expire_ms; /* -1: offsets.retention.minutes applies */
+    int64_t order;     /* sequence number among the shard's commits */
     int32_t partition;
     int32_t leader_epoch; /* -1: none */
-    struct uuid topic_id; /* of the topic that had the name when this was written; zero: unknown */
-    struct str metadata;  /* text from the client; owned by this table */
+    struct uuid topic_id; /* the topic's id when the record was written; zero: unknown */
+    struct str metadata;  /* the client's string; owned by this table */
 };
 
 struct offsets_topic {
@@ -28,7 +28,7 @@ struct offsets_topic {
     struct committed *partitions;
     uint32_t count;
     uint32_t capacity;
-    uint64_t advanced; /* by how much later commits were above earlier ones; for metrics */
+    uint64_t advanced; /* total distance by which commits advanced the offsets; for metrics */
 };
 
 struct offsets {
@@ -38,14 +38,14 @@ struct offsets {
 };
 
 void offsets_free(struct offsets *offsets);
-/* NULL: no offset of this topic. */
+/* Returns NULL if the group has no offset for this topic. */
 struct offsets_topic *offsets_topic_find(const struct offsets *offsets, struct str topic);
-/* NULL: none committed. */
+/* Returns NULL if no offset is committed. */
 const struct committed *offsets_find(const struct offsets *offsets, struct str topic, int32_t partition);
-/* Adds or replaces; metadata is copied.  PST_NOMEM: unchanged. */
+/* Adds or replaces an offset, copying its metadata. On PST_NOMEM, nothing has changed. */
 MUST_CHECK enum pst_status offsets_put(struct offsets *offsets, struct str topic,
                                        const struct committed *committed);
-void offsets_remove(struct offsets *offsets, struct str topic, int32_t partition); /* harmless when absent */
+void offsets_remove(struct offsets *offsets, struct str topic, int32_t partition); /* may be absent */
 bool offsets_is_empty(const struct offsets *offsets);
 
 #endif

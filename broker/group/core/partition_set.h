@@ -1,7 +1,7 @@
-/* Partitions by topic id: a sorted array, each with the epoch at which its owner got it.
+/* A set of partitions by topic id, each with the epoch at which its owner received it.
  *
- * Sorted by id, then number, without duplicates, so two sets are compared and merged in one pass.
- * Thread: its owner only. */
+ * The array is sorted by id and then by index, without duplicates, so two sets can be compared or merged
+ * in one pass. Thread: its owner only. */
 #ifndef PENSTOCK_BROKER_GROUP_CORE_PARTITION_SET_H
 #define PENSTOCK_BROKER_GROUP_CORE_PARTITION_SET_H
 
@@ -23,26 +23,26 @@ struct partition_set {
     size_t count;
 };
 
-/* Negative, 0 or positive as a sorts before, with or after b; ignores epochs. */
+/* Returns a negative number, 0 or a positive number if a sorts before, with or after b. Ignores epochs. */
 int partition_compare(const struct owned_partition *a, const struct owned_partition *b);
 
 /* Sorts items that were filled in any order, and removes duplicates. */
 void partition_set_sort(struct partition_set *set);
 
-/* Makes *set, whose items are malloc'ed, a copy of `from`.  PST_NOMEM: unchanged. */
+/* Replaces *set, whose items are malloc'ed, with a copy of `from`. On PST_NOMEM, *set is unchanged. */
 MUST_CHECK enum pst_status partition_set_assign(struct partition_set *set, const struct partition_set *from);
 void partition_set_free(struct partition_set *set); /* leaves it empty */
 
-/* NULL: not in it. */
+/* Returns NULL if the partition is not in the set. */
 const struct owned_partition *partition_set_find(const struct partition_set *set, const struct uuid *topic_id,
                                                  int32_t partition);
-/* The same partitions, with the same epochs. */
+/* Returns true if both have the same partitions with the same epochs. */
 bool partition_set_equal(const struct partition_set *a, const struct partition_set *b);
-/* The same partitions. */
+/* Returns true if both have the same partitions, whatever their epochs. */
 bool partition_set_same(const struct partition_set *a, const struct partition_set *b);
-/* Every partition of a is in b. */
+/* Returns true if every partition of a is in b. */
 bool partition_set_within(const struct partition_set *a, const struct partition_set *b);
-/* Some partition is in both. */
+/* Returns true if some partition is in both. */
 bool partition_set_touches(const struct partition_set *a, const struct partition_set *b);
 
 /* The partitions of one topic, as messages list them. */
@@ -53,7 +53,7 @@ struct topic_partitions {
     int32_t count;
 };
 
-/* Memory from the arena.  NULL: over its budget. */
+/* Groups the set by topic, in the arena. Returns NULL if the arena's budget is exhausted. */
 struct topic_partitions *partition_set_by_topic(const struct partition_set *set, struct arena *arena,
                                                 int32_t *ret_count);
 

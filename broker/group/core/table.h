@@ -1,4 +1,4 @@
-/* What a shard of __consumer_offsets holds: groups, and offsets of open transactions.
+/* The state of one shard of __consumer_offsets: its groups, and the offsets of open transactions.
  *
  * Thread: the shard's. */
 #ifndef PENSTOCK_BROKER_GROUP_CORE_TABLE_H
@@ -15,9 +15,9 @@ struct group_table {
     const struct group_protocol *default_protocol; /* of a group without members */
     struct hashmap *groups;                        /* by id: struct group */
     struct list txns;                              /* struct txn_offsets */
-    int64_t commits;                               /* so far: the order of the next one */
+    int64_t commits;                               /* commits so far; the `order` of the next one */
     struct shard_timer expiry;                     /* of committed offsets */
-    bool knows_topics;                             /* an image has come */
+    bool knows_topics;                             /* the first metadata image has arrived */
 };
 
 static inline struct group_table *group_table(const struct shard *shard)
