@@ -100,7 +100,7 @@ def what_a_listener_has_of_its_own_may_change():
     refused("ssl.keystore.location", "/new", "These security configs can be dynamically updated only per-listener using the "
             "listener prefix: [ssl.keystore.location]")
     refused("listener.name.plaintext.ssl.client.auth", "none", "Cannot update these configs dynamically: [listener.name.")
-    refused("listener.name.plaintext.ssl.keystore.type", "JCEKS", "String must be one of: JKS, PKCS12, PEM")
+    refused("listener.name.plaintext.ssl.keystore.type", "BKS", "String must be one of: JKS, JCEKS, PKCS12, PEM")
     refused("listener.name.plaintext.max.connections", "0", "Invalid listener.name.plaintext.max.connections 0")
     result = answer("listener.name.plaintext.ssl.keystore.location", "/new", "")
     assert (result["errorCode"], result["errorMessage"]) == (42, (

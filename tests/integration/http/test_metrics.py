@@ -2,6 +2,7 @@
 import re
 from http_api import *
 from messages import ask
+from metrics import read_metrics, scrape
 from transactions import Producer
 
 STRANGE = "a\"b\\c\n\u00e4"

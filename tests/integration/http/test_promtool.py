@@ -2,7 +2,8 @@
 import json, re, shutil, sys
 from penstock import ROOT
 from http_api import *
-from test_metrics import commit, read_metrics, scrape
+from metrics import read_metrics, scrape
+from test_metrics import commit
 
 CONF = os.path.join(ROOT, "conf")
 PROMTOOL = shutil.which("promtool")

@@ -59,7 +59,7 @@ def producers_are_slowed_to_their_rate():
 
 
 def connect_user():
-    line = next(line for line in broker.text().splitlines() if " listener=USERS " in line)
+    line = next(line for line in broker.text().splitlines() if " listener=USERS " in line and " address=" in line)
     return Client(int(line.split("address=")[1].split()[0].rsplit(":", 1)[1]))
 
 
