@@ -84,31 +84,31 @@ const struct served_level *member_served_levels(unsigned *ret_count)
     return served_levels;
 }
 
-static struct reactor *reactor_of(const struct member *member)
+static struct reactor *reactor_of(const struct member *lifecycle)
 {
-    return peers_reactor(member->settings.peers);
+    return peers_reactor(lifecycle->settings.peers);
 }
 
-static void arm_member(struct member *member, int64_t pause_us)
+static void arm_member(struct member *lifecycle, int64_t pause_us)
 {
-    reactor_arm(reactor_of(member), &member->timer, reactor_now_us(reactor_of(member)) + pause_us);
+    reactor_arm(reactor_of(lifecycle), &lifecycle->timer, reactor_now_us(reactor_of(lifecycle)) + pause_us);
 }
 
-static void finish_leaving(struct member *member)
+static void finish_leaving(struct member *lifecycle)
 {
-    member->stage = MEMBER_GONE;
-    reactor_disarm(reactor_of(member), &member->timer);
-    member->settings.on_left(member->settings.arg);
+    lifecycle->stage = MEMBER_GONE;
+    reactor_disarm(reactor_of(lifecycle), &lifecycle->timer);
+    lifecycle->settings.on_left(lifecycle->settings.arg);
 }
 
 /* ---- registration ---- */
 
-static void end_registration(struct member *member, int16_t error, int64_t epoch)
+static void end_registration(struct member *lifecycle, int16_t error, int64_t epoch)
 {
-    member->stage = error == KAFKA_NONE ? MEMBER_IN : MEMBER_GONE;
-    member->epoch = epoch;
-    member->registration = NULL;
-    member->settings.on_registered(member->settings.arg, error, member->text, epoch);
+    lifecycle->stage = error == KAFKA_NONE ? MEMBER_IN : MEMBER_GONE;
+    lifecycle->epoch = epoch;
+    lifecycle->registration = NULL;
+    lifecycle->settings.on_registered(lifecycle->settings.arg, error, lifecycle->text, epoch);
 }
 
 /* Returns true if the registration may succeed on a retry. */
@@ -137,101 +137,103 @@ static const char *refusal_text(int16_t error)
     }
 }
 
-static void send_heartbeat(struct member *member);
+static void send_heartbeat(struct member *lifecycle);
 
 /* Sends one heartbeat with the predecessor's epoch. The heartbeat asks for fencing, because this broker
  * has not asked to be unfenced yet. The controllers reject it if another process has registered since. */
-static void fence_predecessor(struct member *member)
+static void fence_predecessor(struct member *lifecycle)
 {
     LOG_INFO("cluster.predecessor",
              "node=%" PRId32 " epoch=%" PRId64 " reason=\"the previous process of this broker has died\" "
              "effect=\"the controllers are asked to fence it\"",
-             member->settings.node_id, member->dead_epoch);
-    member->epoch = member->dead_epoch;
-    member->dead_epoch = -1;
-    send_heartbeat(member);
+             lifecycle->settings.node_id, lifecycle->dead_epoch);
+    lifecycle->epoch = lifecycle->dead_epoch;
+    lifecycle->dead_epoch = -1;
+    send_heartbeat(lifecycle);
 }
 
 static void note_registration(struct peer_request *request, link_err_t error, const char *text,
-                              const void *response)
+                              const void *message)
 {
-    struct member *member = CONTAINER_OF(request, struct member, request);
-    const struct broker_registration_response *answer = response;
-    int16_t code = error == LINK_ERR_NONE ? answer->error_code : KAFKA_REQUEST_TIMED_OUT;
+    struct member *lifecycle = CONTAINER_OF(request, struct member, request);
+    const struct broker_registration_response *response = message;
+    int16_t code = error == LINK_ERR_NONE ? response->error_code : KAFKA_REQUEST_TIMED_OUT;
 
-    member->is_asking = false;
+    lifecycle->is_asking = false;
     if (code == KAFKA_NONE) {
-        LOG_INFO("cluster.registered", "node=%" PRId32 " epoch=%" PRId64, member->settings.node_id,
-                 answer->broker_epoch);
-        end_registration(member, KAFKA_NONE, answer->broker_epoch);
-        arm_member(member, 0);
+        LOG_INFO("cluster.registered", "node=%" PRId32 " epoch=%" PRId64, lifecycle->settings.node_id,
+                 response->broker_epoch);
+        end_registration(lifecycle, KAFKA_NONE, response->broker_epoch);
+        arm_member(lifecycle, 0);
         return;
     }
-    snprintf(member->text, sizeof member->text, "%s", error == LINK_ERR_NONE ? refusal_text(code) : text);
-    if (error == LINK_ERR_CLOSED || error == LINK_ERR_UNSUPPORTED || member->is_leaving ||
-        !refusal_may_pass(code) || reactor_now_us(reactor_of(member)) + AGAIN_US > member->register_by_us) {
-        end_registration(member, code, -1);
-        if (member->is_leaving)
-            finish_leaving(member);
+    snprintf(lifecycle->text, sizeof lifecycle->text, "%s",
+             error == LINK_ERR_NONE ? refusal_text(code) : text);
+    if (error == LINK_ERR_CLOSED || error == LINK_ERR_UNSUPPORTED || lifecycle->is_leaving ||
+        !refusal_may_pass(code) ||
+        reactor_now_us(reactor_of(lifecycle)) + AGAIN_US > lifecycle->register_by_us) {
+        end_registration(lifecycle, code, -1);
+        if (lifecycle->is_leaving)
+            finish_leaving(lifecycle);
         return;
     }
-    if (code == KAFKA_DUPLICATE_BROKER_REGISTRATION && !member->told_of_session)
+    if (code == KAFKA_DUPLICATE_BROKER_REGISTRATION && !lifecycle->told_of_session)
         LOG_INFO("cluster.waits",
                  "node=%" PRId32
                  " reason=\"a broker with this node.id is still registered: either the previous process, "
                  "until broker.session.timeout.ms has passed, or another running broker\"",
-                 member->settings.node_id);
-    member->told_of_session = code == KAFKA_DUPLICATE_BROKER_REGISTRATION;
-    if (code == KAFKA_DUPLICATE_BROKER_REGISTRATION && member->dead_epoch >= 0)
-        fence_predecessor(member);
+                 lifecycle->settings.node_id);
+    lifecycle->told_of_session = code == KAFKA_DUPLICATE_BROKER_REGISTRATION;
+    if (code == KAFKA_DUPLICATE_BROKER_REGISTRATION && lifecycle->dead_epoch >= 0)
+        fence_predecessor(lifecycle);
     else
-        arm_member(member, AGAIN_US);
+        arm_member(lifecycle, AGAIN_US);
 }
 
-static void send_registration(struct member *member)
+static void send_registration(struct member *lifecycle)
 {
-    int64_t timeout_ms = member->settings.options->controller_quorum_request_timeout_ms;
+    int64_t timeout_ms = lifecycle->settings.options->controller_quorum_request_timeout_ms;
 
-    member->request = (struct peer_request){.api_key = API_BROKER_REGISTRATION,
-                                            .version_min = REGISTRATION_VERSION,
-                                            .version_max = REGISTRATION_VERSION,
-                                            .body = &member->registration_body,
-                                            .timeout_ms = timeout_ms,
-                                            .answered = note_registration};
-    member->is_asking = true;
-    peers_ask_controller(member->settings.peers, LINE_HEARTBEATS, &member->request);
+    lifecycle->request = (struct peer_request){.api_key = API_BROKER_REGISTRATION,
+                                               .version_min = REGISTRATION_VERSION,
+                                               .version_max = REGISTRATION_VERSION,
+                                               .body = &lifecycle->registration_body,
+                                               .timeout_ms = timeout_ms,
+                                               .answered = note_registration};
+    lifecycle->is_asking = true;
+    peers_ask_controller(lifecycle->settings.peers, LINE_HEARTBEATS, &lifecycle->request);
 }
 
 /* Returns false if out of memory. */
-static bool fill_registration(struct member *member)
+static bool fill_registration(struct member *lifecycle)
 {
-    const struct metadata_registration *from = member->registration;
-    struct broker_registration_request *body = &member->registration_body;
+    const struct metadata_registration *from = lifecycle->registration;
+    struct broker_registration_request *body = &lifecycle->registration_body;
 
-    free(member->listeners); /* from an earlier registration */
-    free(member->features);
-    member->listeners = calloc(from->endpoint_count + 1, sizeof *member->listeners);
-    member->features = calloc(SERVED_LEVELS, sizeof *member->features);
-    if (member->listeners == NULL || member->features == NULL)
+    free(lifecycle->listeners); /* from an earlier registration */
+    free(lifecycle->features);
+    lifecycle->listeners = calloc(from->endpoint_count + 1, sizeof *lifecycle->listeners);
+    lifecycle->features = calloc(SERVED_LEVELS, sizeof *lifecycle->features);
+    if (lifecycle->listeners == NULL || lifecycle->features == NULL)
         return false;
     for (unsigned i = 0; i < from->endpoint_count; i++)
-        member->listeners[i] = (struct broker_registration_request_listener){
+        lifecycle->listeners[i] = (struct broker_registration_request_listener){
             .name = from->endpoints[i].name,
             .host = from->endpoints[i].host,
             .port = from->endpoints[i].port,
             .security_protocol = from->endpoints[i].security_protocol};
     for (unsigned i = 0; i < SERVED_LEVELS; i++)
-        member->features[i] =
+        lifecycle->features[i] =
             (struct broker_registration_request_feature){.name = str_of(served_levels[i].name),
                                                          .min_supported_version = served_levels[i].min,
                                                          .max_supported_version = served_levels[i].max};
     message_init(&broker_registration_request_schema, body);
-    body->broker_id = member->settings.node_id;
-    body->cluster_id = str_of(member->settings.cluster_id);
-    body->incarnation_id = member->incarnation;
-    body->listeners = member->listeners;
+    body->broker_id = lifecycle->settings.node_id;
+    body->cluster_id = str_of(lifecycle->settings.cluster_id);
+    body->incarnation_id = lifecycle->incarnation;
+    body->listeners = lifecycle->listeners;
     body->listeners_count = (int32_t)from->endpoint_count;
-    body->features = member->features;
+    body->features = lifecycle->features;
     body->features_count = (int32_t)SERVED_LEVELS;
     body->rack = from->rack;
     body->log_dirs = (struct uuid *)(uintptr_t)from->directories;
@@ -242,247 +244,247 @@ static bool fill_registration(struct member *member)
 
 static void begin_registration(void *arg)
 {
-    struct member *member = arg;
+    struct member *lifecycle = arg;
 
-    member->stage = MEMBER_REGISTERING;
-    member->register_by_us = reactor_now_us(reactor_of(member)) +
-                             member->settings.options->initial_broker_registration_timeout_ms * 1000;
-    member->is_caught_up = false;
-    reactor_disarm(reactor_of(member), &member->timer);
-    if (fill_registration(member)) {
-        if (!member->is_asking) /* otherwise it is sent when the heartbeat has ended */
-            send_registration(member);
+    lifecycle->stage = MEMBER_REGISTERING;
+    lifecycle->register_by_us = reactor_now_us(reactor_of(lifecycle)) +
+                                lifecycle->settings.options->initial_broker_registration_timeout_ms * 1000;
+    lifecycle->is_caught_up = false;
+    reactor_disarm(reactor_of(lifecycle), &lifecycle->timer);
+    if (fill_registration(lifecycle)) {
+        if (!lifecycle->is_asking) /* otherwise it is sent when the heartbeat has ended */
+            send_registration(lifecycle);
         return;
     }
-    snprintf(member->text, sizeof member->text, "out of memory");
-    end_registration(member, KAFKA_UNKNOWN_SERVER_ERROR, -1);
+    snprintf(lifecycle->text, sizeof lifecycle->text, "out of memory");
+    end_registration(lifecycle, KAFKA_UNKNOWN_SERVER_ERROR, -1);
 }
 
 /* ---- heartbeats ---- */
 
-static void note_refused_heartbeat(struct member *member, int16_t error)
+static void note_refused_heartbeat(struct member *lifecycle, int16_t error)
 {
-    if (member->refused != error)
+    if (lifecycle->refused != error)
         LOG_ERROR("cluster.heartbeat", "node=%" PRId32 " epoch=%" PRId64 " reason=\"%s\"",
-                  member->settings.node_id, member->epoch,
+                  lifecycle->settings.node_id, lifecycle->epoch,
                   error == KAFKA_STALE_BROKER_EPOCH
                       ? "another broker has registered with this node.id, or this broker was unregistered: "
                         "stop one of the two, or restart this broker"
                       : kafka_error_text(error));
-    member->refused = error;
+    lifecycle->refused = error;
 }
 
-static void note_fencing(struct member *member, bool is_fenced)
+static void note_fencing(struct member *lifecycle, bool is_fenced)
 {
-    if (member->has_clients && is_fenced && member->wants_clients && !member->is_leaving)
+    if (lifecycle->has_clients && is_fenced && lifecycle->wants_clients && !lifecycle->is_leaving)
         LOG_WARN("cluster.fenced",
                  "node=%" PRId32 " reason=\"the controllers received no heartbeat in time\"",
-                 member->settings.node_id);
-    if (!member->has_clients && !is_fenced)
-        LOG_INFO("cluster.serving", "node=%" PRId32 " epoch=%" PRId64, member->settings.node_id,
-                 member->epoch);
-    member->has_clients = !is_fenced;
+                 lifecycle->settings.node_id);
+    if (!lifecycle->has_clients && !is_fenced)
+        LOG_INFO("cluster.serving", "node=%" PRId32 " epoch=%" PRId64, lifecycle->settings.node_id,
+                 lifecycle->epoch);
+    lifecycle->has_clients = !is_fenced;
 }
 
-static void take_broker_heartbeat(struct member *member, const struct broker_heartbeat_response *answer)
+static void take_broker_heartbeat(struct member *lifecycle, const struct broker_heartbeat_response *response)
 {
-    member->heard_us = reactor_now_us(reactor_of(member));
-    if (answer->error_code != KAFKA_NONE) {
-        note_refused_heartbeat(member, answer->error_code);
+    lifecycle->heard_us = reactor_now_us(reactor_of(lifecycle));
+    if (response->error_code != KAFKA_NONE) {
+        note_refused_heartbeat(lifecycle, response->error_code);
         return;
     }
-    member->refused = KAFKA_NONE;
-    member->offline_told = member->offline_sent;
-    note_fencing(member, answer->is_fenced);
-    if (answer->is_caught_up && !member->is_caught_up) {
-        member->is_caught_up = true;
-        member->settings.on_caught_up(member->settings.arg);
+    lifecycle->refused = KAFKA_NONE;
+    lifecycle->offline_told = lifecycle->offline_sent;
+    note_fencing(lifecycle, response->is_fenced);
+    if (response->is_caught_up && !lifecycle->is_caught_up) {
+        lifecycle->is_caught_up = true;
+        lifecycle->settings.on_caught_up(lifecycle->settings.arg);
     }
-    if (member->is_leaving && answer->is_fenced)
-        member->stage = MEMBER_LINGERING;
+    if (lifecycle->is_leaving && response->is_fenced)
+        lifecycle->stage = MEMBER_LINGERING;
 }
 
 /* Returns true if there is no point in waiting for the controllers to finish the controlled shutdown. */
-static bool must_leave(const struct member *member)
+static bool must_leave(const struct member *lifecycle)
 {
-    int64_t now_us = reactor_now_us(reactor_of(member));
+    int64_t now_us = reactor_now_us(reactor_of(lifecycle));
 
-    return member->is_leaving &&
-           (member->refused == KAFKA_STALE_BROKER_EPOCH || now_us >= member->leave_by_us ||
-            now_us >= member->heard_us + LEAVING_SILENCE_US);
+    return lifecycle->is_leaving &&
+           (lifecycle->refused == KAFKA_STALE_BROKER_EPOCH || now_us >= lifecycle->leave_by_us ||
+            now_us >= lifecycle->heard_us + LEAVING_SILENCE_US);
 }
 
 static void note_heartbeat(struct peer_request *request, link_err_t error, const char *text,
                            const void *response)
 {
-    struct member *member = CONTAINER_OF(request, struct member, request);
-    int64_t pause_us = member->settings.options->broker_heartbeat_interval_ms * 1000;
+    struct member *lifecycle = CONTAINER_OF(request, struct member, request);
+    int64_t pause_us = lifecycle->settings.options->broker_heartbeat_interval_ms * 1000;
 
     (void)text; /* the connection has logged it */
-    member->is_asking = false;
-    if (member->stage == MEMBER_REGISTERING) { /* the heartbeat belonged to an earlier incarnation */
-        arm_member(member, 0);
+    lifecycle->is_asking = false;
+    if (lifecycle->stage == MEMBER_REGISTERING) { /* the heartbeat belonged to an earlier incarnation */
+        arm_member(lifecycle, 0);
         return;
     }
     if (error == LINK_ERR_NONE)
-        take_broker_heartbeat(member, response);
-    if (must_leave(member) || (error == LINK_ERR_CLOSED && member->is_leaving)) {
-        finish_leaving(member);
+        take_broker_heartbeat(lifecycle, response);
+    if (must_leave(lifecycle) || (error == LINK_ERR_CLOSED && lifecycle->is_leaving)) {
+        finish_leaving(lifecycle);
         return;
     }
     if (error == LINK_ERR_CLOSED)
         return;
-    if (member->offline_told < member->offline_count && !member->is_faulty &&
-        reactor_now_us(reactor_of(member)) >= member->offline_tell_by_us) {
-        member->is_faulty = true;
-        member->settings.on_fault(
-            member->settings.arg,
+    if (lifecycle->offline_told < lifecycle->offline_count && !lifecycle->is_faulty &&
+        reactor_now_us(reactor_of(lifecycle)) >= lifecycle->offline_tell_by_us) {
+        lifecycle->is_faulty = true;
+        lifecycle->settings.on_fault(
+            lifecycle->settings.arg,
             "a log directory has failed, and the failure could not be reported to a controller");
     }
-    if (member->stage == MEMBER_LINGERING)
+    if (lifecycle->stage == MEMBER_LINGERING)
         pause_us = LINGER_US;
-    else if (member->has_news)
+    else if (lifecycle->has_news)
         pause_us = 0;
-    else if (member->is_leaving || !member->is_caught_up)
+    else if (lifecycle->is_leaving || !lifecycle->is_caught_up)
         pause_us = HASTY_BEAT_US;
-    member->has_news = false;
-    arm_member(member, pause_us);
+    lifecycle->has_news = false;
+    arm_member(lifecycle, pause_us);
 }
 
-static void send_heartbeat(struct member *member)
+static void send_heartbeat(struct member *lifecycle)
 {
-    const struct broker_options *options = member->settings.options;
-    struct broker_heartbeat_request *body = &member->heartbeat;
+    const struct broker_options *options = lifecycle->settings.options;
+    struct broker_heartbeat_request *body = &lifecycle->heartbeat;
     int64_t timeout_ms = options->controller_quorum_request_timeout_ms;
 
-    if (member->is_leaving) {
-        int64_t left_ms = (member->leave_by_us - reactor_now_us(reactor_of(member))) / 1000;
+    if (lifecycle->is_leaving) {
+        int64_t left_ms = (lifecycle->leave_by_us - reactor_now_us(reactor_of(lifecycle))) / 1000;
 
         timeout_ms = left_ms < 0 ? 0 : left_ms < timeout_ms ? left_ms : timeout_ms;
     }
     message_init(&broker_heartbeat_request_schema, body);
-    body->broker_id = member->settings.node_id;
-    body->broker_epoch = member->epoch;
-    body->current_metadata_offset = member->settings.applied_offset(member->settings.arg);
-    body->want_fence = !member->wants_clients;
-    body->want_shut_down = member->is_leaving;
-    body->offline_log_dirs = member->offline;
-    body->offline_log_dirs_count = (int32_t)member->offline_count;
-    member->offline_sent = member->offline_count;
-    if (member->is_caught_up) { /* otherwise null, which means not reported */
-        body->cordoned_log_dirs = member->cordoned;
-        body->cordoned_log_dirs_count = (int32_t)member->cordoned_count;
+    body->broker_id = lifecycle->settings.node_id;
+    body->broker_epoch = lifecycle->epoch;
+    body->current_metadata_offset = lifecycle->settings.applied_offset(lifecycle->settings.arg);
+    body->want_fence = !lifecycle->wants_clients;
+    body->want_shut_down = lifecycle->is_leaving;
+    body->offline_log_dirs = lifecycle->offline;
+    body->offline_log_dirs_count = (int32_t)lifecycle->offline_count;
+    lifecycle->offline_sent = lifecycle->offline_count;
+    if (lifecycle->is_caught_up) { /* otherwise null, which means not reported */
+        body->cordoned_log_dirs = lifecycle->cordoned;
+        body->cordoned_log_dirs_count = (int32_t)lifecycle->cordoned_count;
     }
-    member->request = (struct peer_request){.api_key = API_BROKER_HEARTBEAT,
-                                            .version_min = HEARTBEAT_VERSION_MIN,
-                                            .version_max = HEARTBEAT_VERSION_MAX,
-                                            .body = body,
-                                            .timeout_ms = timeout_ms,
-                                            .answered = note_heartbeat};
-    member->is_asking = true;
-    peers_ask_controller(member->settings.peers, LINE_HEARTBEATS, &member->request);
+    lifecycle->request = (struct peer_request){.api_key = API_BROKER_HEARTBEAT,
+                                               .version_min = HEARTBEAT_VERSION_MIN,
+                                               .version_max = HEARTBEAT_VERSION_MAX,
+                                               .body = body,
+                                               .timeout_ms = timeout_ms,
+                                               .answered = note_heartbeat};
+    lifecycle->is_asking = true;
+    peers_ask_controller(lifecycle->settings.peers, LINE_HEARTBEATS, &lifecycle->request);
 }
 
 static void on_member_timer(struct timer *timer)
 {
-    struct member *member = CONTAINER_OF(timer, struct member, timer);
+    struct member *lifecycle = CONTAINER_OF(timer, struct member, timer);
 
-    if (member->stage == MEMBER_REGISTERING)
-        send_registration(member);
-    else if (member->stage == MEMBER_IN)
-        send_heartbeat(member);
-    else if (member->stage == MEMBER_LINGERING)
-        finish_leaving(member);
+    if (lifecycle->stage == MEMBER_REGISTERING)
+        send_registration(lifecycle);
+    else if (lifecycle->stage == MEMBER_IN)
+        send_heartbeat(lifecycle);
+    else if (lifecycle->stage == MEMBER_LINGERING)
+        finish_leaving(lifecycle);
 }
 
 /* Sends the next heartbeat as soon as possible, because its content has changed. */
-static void hurry(struct member *member)
+static void hurry(struct member *lifecycle)
 {
-    if (member->stage != MEMBER_IN)
+    if (lifecycle->stage != MEMBER_IN)
         return;
-    if (member->is_asking)
-        member->has_news = true;
+    if (lifecycle->is_asking)
+        lifecycle->has_news = true;
     else
-        arm_member(member, 0);
+        arm_member(lifecycle, 0);
 }
 
 /* ---- calls from other threads ---- */
 
-void member_register(struct member *member, const struct metadata_registration *registration,
+void member_register(struct member *lifecycle, const struct metadata_registration *registration,
                      int64_t dead_epoch)
 {
-    member->registration = registration;
-    member->dead_epoch = dead_epoch;
-    member->incarnation = uuid_random();
-    reactor_run(reactor_of(member), begin_registration, member);
+    lifecycle->registration = registration;
+    lifecycle->dead_epoch = dead_epoch;
+    lifecycle->incarnation = uuid_random();
+    reactor_run(reactor_of(lifecycle), begin_registration, lifecycle);
 }
 
 static void begin_serving(void *arg)
 {
-    struct member *member = arg;
+    struct member *lifecycle = arg;
 
-    member->wants_clients = true;
-    hurry(member);
+    lifecycle->wants_clients = true;
+    hurry(lifecycle);
 }
 
-void member_unfence(struct member *member)
+void member_unfence(struct member *lifecycle)
 {
-    reactor_run(reactor_of(member), begin_serving, member);
+    reactor_run(reactor_of(lifecycle), begin_serving, lifecycle);
 }
 
 static void end_serving(void *arg)
 {
-    struct member *member = arg;
+    struct member *lifecycle = arg;
 
-    member->wants_clients = false;
-    hurry(member);
+    lifecycle->wants_clients = false;
+    hurry(lifecycle);
 }
 
-void member_fence(struct member *member)
+void member_fence(struct member *lifecycle)
 {
-    reactor_run(reactor_of(member), end_serving, member);
+    reactor_run(reactor_of(lifecycle), end_serving, lifecycle);
 }
 
 static void begin_leaving(void *arg)
 {
-    struct member *member = arg;
+    struct member *lifecycle = arg;
 
-    member->is_leaving = true;
-    member->heard_us = reactor_now_us(reactor_of(member));
-    if (member->stage == MEMBER_IN) {
-        hurry(member);
-    } else if (member->stage != MEMBER_REGISTERING || !member->is_asking) {
-        finish_leaving(member);
+    lifecycle->is_leaving = true;
+    lifecycle->heard_us = reactor_now_us(reactor_of(lifecycle));
+    if (lifecycle->stage == MEMBER_IN) {
+        hurry(lifecycle);
+    } else if (lifecycle->stage != MEMBER_REGISTERING || !lifecycle->is_asking) {
+        finish_leaving(lifecycle);
     } /* otherwise wait for the response, since the registration may succeed */
 }
 
-void member_leave(struct member *member, int64_t timeout_ms)
+void member_leave(struct member *lifecycle, int64_t timeout_ms)
 {
-    member->leave_by_us = reactor_now_us(reactor_of(member)) + timeout_ms * 1000;
-    reactor_run(reactor_of(member), begin_leaving, member);
+    lifecycle->leave_by_us = reactor_now_us(reactor_of(lifecycle)) + timeout_ms * 1000;
+    reactor_run(reactor_of(lifecycle), begin_leaving, lifecycle);
 }
 
 struct offline_notice {
     struct mail mail;
-    struct member *member;
+    struct member *lifecycle;
     struct uuid directory;
 };
 
 static void deliver_offline(struct mail *mail)
 {
     struct offline_notice *notice = CONTAINER_OF(mail, struct offline_notice, mail);
-    struct member *member = notice->member;
+    struct member *lifecycle = notice->lifecycle;
 
-    if (member->offline_told == member->offline_count)
-        member->offline_tell_by_us =
-            reactor_now_us(reactor_of(member)) + member->settings.options->log_dir_failure_timeout_ms * 1000;
-    if (member->offline_count < DIRECTORIES_MAX)
-        member->offline[member->offline_count++] = notice->directory;
-    hurry(member);
+    if (lifecycle->offline_told == lifecycle->offline_count)
+        lifecycle->offline_tell_by_us = reactor_now_us(reactor_of(lifecycle)) +
+                                        lifecycle->settings.options->log_dir_failure_timeout_ms * 1000;
+    if (lifecycle->offline_count < DIRECTORIES_MAX)
+        lifecycle->offline[lifecycle->offline_count++] = notice->directory;
+    hurry(lifecycle);
     free(notice);
 }
 
-void member_note_offline(struct member *member, const struct uuid *directory)
+void member_note_offline(struct member *lifecycle, const struct uuid *directory)
 {
     struct offline_notice *notice = malloc(sizeof *notice);
 
@@ -491,13 +493,13 @@ void member_note_offline(struct member *member, const struct uuid *directory)
                   "reason=\"a failed log directory cannot be reported to the controllers\"");
         return;
     }
-    *notice = (struct offline_notice){{.deliver = deliver_offline}, member, *directory};
-    reactor_post(reactor_of(member), &notice->mail);
+    *notice = (struct offline_notice){{.deliver = deliver_offline}, lifecycle, *directory};
+    reactor_post(reactor_of(lifecycle), &notice->mail);
 }
 
 struct cordon_notice {
     struct mail mail;
-    struct member *member;
+    struct member *lifecycle;
     struct uuid directories[DIRECTORIES_MAX];
     unsigned count;
 };
@@ -505,19 +507,19 @@ struct cordon_notice {
 static void deliver_cordoned(struct mail *mail)
 {
     struct cordon_notice *notice = CONTAINER_OF(mail, struct cordon_notice, mail);
-    struct member *member = notice->member;
+    struct member *lifecycle = notice->lifecycle;
     bool is_new =
-        notice->count != member->cordoned_count ||
-        memcmp(notice->directories, member->cordoned, notice->count * sizeof *notice->directories) != 0;
+        notice->count != lifecycle->cordoned_count ||
+        memcmp(notice->directories, lifecycle->cordoned, notice->count * sizeof *notice->directories) != 0;
 
-    memcpy(member->cordoned, notice->directories, sizeof member->cordoned);
-    member->cordoned_count = notice->count;
-    if (is_new && member->is_caught_up)
-        hurry(member);
+    memcpy(lifecycle->cordoned, notice->directories, sizeof lifecycle->cordoned);
+    lifecycle->cordoned_count = notice->count;
+    if (is_new && lifecycle->is_caught_up)
+        hurry(lifecycle);
     free(notice);
 }
 
-void member_note_cordoned(struct member *member, const struct uuid *directories, unsigned count)
+void member_note_cordoned(struct member *lifecycle, const struct uuid *directories, unsigned count)
 {
     struct cordon_notice *notice = calloc(1, sizeof *notice);
 
@@ -527,33 +529,33 @@ void member_note_cordoned(struct member *member, const struct uuid *directories,
         return;
     }
     notice->mail.deliver = deliver_cordoned;
-    notice->member = member;
+    notice->lifecycle = lifecycle;
     notice->count = count;
     if (count > 0)
         memcpy(notice->directories, directories, count * sizeof *directories);
-    reactor_post(reactor_of(member), &notice->mail);
+    reactor_post(reactor_of(lifecycle), &notice->mail);
 }
 
 /* ---- lifecycle ---- */
 
 struct member *member_new(const struct member_settings *settings)
 {
-    struct member *member = calloc(1, sizeof *member);
+    struct member *lifecycle = calloc(1, sizeof *lifecycle);
 
-    if (member == NULL)
+    if (lifecycle == NULL)
         return NULL;
-    member->settings = *settings;
-    member->epoch = -1;
-    timer_init(&member->timer, on_member_timer);
-    return member;
+    lifecycle->settings = *settings;
+    lifecycle->epoch = -1;
+    timer_init(&lifecycle->timer, on_member_timer);
+    return lifecycle;
 }
 
-void member_free(struct member *member)
+void member_free(struct member *lifecycle)
 {
-    if (member == NULL)
+    if (lifecycle == NULL)
         return;
-    reactor_disarm(reactor_of(member), &member->timer);
-    free(member->listeners);
-    free(member->features);
-    free(member);
+    reactor_disarm(reactor_of(lifecycle), &lifecycle->timer);
+    free(lifecycle->listeners);
+    free(lifecycle->features);
+    free(lifecycle);
 }

@@ -254,11 +254,11 @@ static void ask_for_voters(struct observer *observer)
 static void ask_for_snapshot(struct observer *observer);
 
 static const struct fetch_snapshot_response_partition_snapshot *
-snapshot_part_of(const struct fetch_snapshot_response *answer)
+snapshot_part_of(const struct fetch_snapshot_response *response)
 {
-    return answer->error_code == KAFKA_NONE && answer->topics_count == 1 &&
-                   answer->topics[0].partitions_count == 1
-               ? &answer->topics[0].partitions[0]
+    return response->error_code == KAFKA_NONE && response->topics_count == 1 &&
+                   response->topics[0].partitions_count == 1
+               ? &response->topics[0].partitions[0]
                : NULL;
 }
 

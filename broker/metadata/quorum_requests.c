@@ -123,20 +123,20 @@ static void wait_for_image(struct quorum_call *call,
 /* ---- producer ids ---- */
 
 static void ids_allocated(struct peer_request *request, link_err_t error, const char *text,
-                          const void *response)
+                          const void *message)
 {
     struct quorum_call *call = CONTAINER_OF(request, struct quorum_call, request);
-    const struct allocate_producer_ids_response *answer = response;
+    const struct allocate_producer_ids_response *response = message;
 
     (void)text;
     if (error != LINK_ERR_NONE)
         settle_call(call, KAFKA_REQUEST_TIMED_OUT, no_answer);
-    else if (answer->error_code != KAFKA_NONE)
-        settle_call(call, answer->error_code, kafka_error_text(answer->error_code));
-    else if (answer->producer_id_len < METADATA_PRODUCER_ID_BLOCK || answer->producer_id_start < 0)
+    else if (response->error_code != KAFKA_NONE)
+        settle_call(call, response->error_code, kafka_error_text(response->error_code));
+    else if (response->producer_id_len < METADATA_PRODUCER_ID_BLOCK || response->producer_id_start < 0)
         settle_call(call, KAFKA_UNKNOWN_SERVER_ERROR, "The controller has allocated too few producer ids.");
     else {
-        *call->of.ids.ret_first = answer->producer_id_start;
+        *call->of.ids.ret_first = response->producer_id_start;
         settle_call(call, KAFKA_NONE, NULL);
     }
 }
@@ -184,10 +184,10 @@ static void take_created(struct quorum_call *call,
 }
 
 static void topics_created(struct peer_request *request, link_err_t error, const char *text,
-                           const void *response)
+                           const void *message)
 {
     struct quorum_call *call = CONTAINER_OF(request, struct quorum_call, request);
-    const struct create_topics_response *answer = response;
+    const struct create_topics_response *response = message;
 
     (void)text;
     for (unsigned i = 0; i < call->of.create.count && error != LINK_ERR_NONE; i++) {
@@ -198,18 +198,18 @@ static void topics_created(struct peer_request *request, link_err_t error, const
             topic->error_text = no_answer;
         }
     }
-    for (int32_t i = 0; error == LINK_ERR_NONE && i < answer->topics_count; i++)
-        take_created(call, &answer->topics[i]);
+    for (int32_t i = 0; error == LINK_ERR_NONE && i < response->topics_count; i++)
+        take_created(call, &response->topics[i]);
     settle_call(call, error == LINK_ERR_NONE ? KAFKA_NONE : KAFKA_REQUEST_TIMED_OUT,
                 error == LINK_ERR_NONE ? NULL : no_answer);
 }
 
 /* CreateTopics has only per-topic errors. */
-static bool create_is_misdirected(const void *response)
+static bool create_is_misdirected(const void *message)
 {
-    const struct create_topics_response *answer = response;
+    const struct create_topics_response *response = message;
 
-    return answer->topics_count > 0 && answer->topics[0].error_code == KAFKA_NOT_CONTROLLER;
+    return response->topics_count > 0 && response->topics[0].error_code == KAFKA_NOT_CONTROLLER;
 }
 
 static bool image_has_topics(struct md_quorum *quorum, struct quorum_wait *wait)

@@ -161,44 +161,44 @@ static const char *unsupported_release(int16_t level)
     return NULL;
 }
 
-static void end_call_badly(struct line_call *call, const struct answer *answer)
+static void end_call_badly(struct line_call *call, const struct answer *result)
 {
     const char *address = channel_address(call->line->channel);
     const char *release = unsupported_release(channel_metadata_version(call->line->channel));
     char text[REASON_BYTES];
 
-    if (answer->code == LINK_ERR_UNSUPPORTED && release != NULL)
+    if (result->code == LINK_ERR_UNSUPPORTED && release != NULL)
         snprintf(text, sizeof text, "%s: it runs Apache Kafka %s; upgrade it to a release from 3.9 to 4.4",
-                 answer->text, release);
-    else if (strncmp(answer->text, address, strlen(address)) == 0)
-        snprintf(text, sizeof text, "%s", answer->text);
+                 result->text, release);
+    else if (strncmp(result->text, address, strlen(address)) == 0)
+        snprintf(text, sizeof text, "%s", result->text);
     else
-        snprintf(text, sizeof text, "%s: %s", address, answer->text);
+        snprintf(text, sizeof text, "%s: %s", address, result->text);
     note_line_trouble(call->line, text);
-    call->request->ended(call->request, answer->code, text, NULL);
+    call->request->ended(call->request, result->code, text, NULL);
 }
 
-static void line_call_done(struct exchange *exchange, const struct answer *answer)
+static void line_call_done(struct exchange *exchange, const struct answer *result)
 {
     struct line_call *call = CONTAINER_OF(exchange, struct line_call, exchange);
     const struct message_schema *schema = api_find(exchange->api_key)->response;
     struct peer_request *request = call->request;
     struct arena *arena = call->line->peers->arena;
-    struct wire_reader reader = answer->reader;
+    struct wire_reader reader = result->reader;
     void *response;
 
     list_remove(&call->link);
-    request->version = answer->version;
-    request->frame = answer->frame;
-    if (answer->code != LINK_ERR_NONE) {
-        end_call_badly(call, answer);
+    request->version = result->version;
+    request->frame = result->frame;
+    if (result->code != LINK_ERR_NONE) {
+        end_call_badly(call, result);
         return;
     }
     note_line_works(call->line);
     response = arena_alloc_zero(arena, message_struct_size(schema));
     if (response == NULL)
         request->ended(request, LINK_ERR_NO_MEMORY, "out of memory", NULL);
-    else if (message_decode(schema, answer->version, &reader, arena, response) != PST_OK)
+    else if (message_decode(schema, result->version, &reader, arena, response) != PST_OK)
         request->ended(request, LINK_ERR_BAD_RESPONSE, "the response cannot be decoded", NULL);
     else
         request->ended(request, LINK_ERR_NONE, "", response);

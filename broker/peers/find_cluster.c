@@ -21,7 +21,7 @@ struct cluster_question {
     struct describe_cluster_request body;
     const struct controller_address *address;
     struct peer_line *line;
-    sem_t answered;
+    sem_t done;
     bool found;
     bool has_our_id;        /* the active controller has this broker's node.id */
     unsigned too_old_count; /* controllers in this round that do not support the request */
@@ -59,7 +59,7 @@ static void note_cluster(struct peer_request *request, link_err_t error, const c
         question->ret[response->cluster_id.length] = '\0';
         question->found = true;
     }
-    sem_post(&question->answered);
+    sem_post(&question->done);
 }
 
 static void begin_question(void *arg)
@@ -91,12 +91,12 @@ static bool ask_for_cluster(struct cluster_question *question, int64_t timeout_m
                                               .body = &question->body,
                                               .timeout_ms = timeout_ms < ATTEMPT_MS ? timeout_ms : ATTEMPT_MS,
                                               .answered = note_cluster};
-    sem_init(&question->answered, 0, 0);
+    sem_init(&question->done, 0, 0);
     reactor_run(&question->peers->reactor, begin_question, question);
-    while (sem_wait(&question->answered) != 0) /* interrupted by a signal */
+    while (sem_wait(&question->done) != 0) /* interrupted by a signal */
         ;
     reactor_run(&question->peers->reactor, end_question, question);
-    sem_destroy(&question->answered);
+    sem_destroy(&question->done);
     return question->found;
 }
 

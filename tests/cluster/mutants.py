@@ -43,9 +43,9 @@ MUTANTS = {
     "coordinators get a new image late": Mutant(
         "new_topics", "broker/startup.c", "metadata_subscribe_early(", "metadata_subscribe(", "read_committed returns"),
     "a restart keeps its incarnation": Mutant(
-        "outage_old_disk", "broker/metadata/quorum_lifecycle.c", "member->incarnation = uuid_random();",
-        "member->incarnation = (struct uuid){{1, (uint8_t)member->settings.node_id}};", LOSS,
-        ("body->want_shut_down = member->is_leaving;", "body->want_fence |= member->is_leaving;")),  # otherwise it could never rejoin
+        "outage_old_disk", "broker/metadata/quorum_lifecycle.c", "lifecycle->incarnation = uuid_random();",
+        "lifecycle->incarnation = (struct uuid){{1, (uint8_t)lifecycle->settings.node_id}};", LOSS,
+        ("body->want_shut_down = lifecycle->is_leaving;", "body->want_fence |= lifecycle->is_leaving;")),  # otherwise it could never rejoin
     "a new disk stays empty": Mutant(
         "empty_disk", "broker/log/manager/log_loading.c", "return manager->env.replicated && log_manager_is_complete(manager);", "return false;",
         "to be in sync"),

@@ -552,7 +552,7 @@ static void what_is_unknown_ends_it(void **state)
 struct foreign_beat {
     struct peer_request request;
     struct broker_heartbeat_request body;
-    sem_t answered;
+    sem_t done;
 };
 
 static void note_foreign_beat(struct peer_request *request, link_err_t error, const char *text,
@@ -561,7 +561,7 @@ static void note_foreign_beat(struct peer_request *request, link_err_t error, co
     (void)text;
     assert_int_equal(error, LINK_ERR_NONE);
     assert_int_equal(((const struct broker_heartbeat_response *)response)->error_code, KAFKA_NONE);
-    sem_post(&CONTAINER_OF(request, struct foreign_beat, request)->answered);
+    sem_post(&CONTAINER_OF(request, struct foreign_beat, request)->done);
 }
 
 static void beat_in_its_name(struct fixture *f, bool want_fence)
@@ -577,10 +577,10 @@ static void beat_in_its_name(struct fixture *f, bool want_fence)
     beat.body.broker_epoch = f->controller.broker_epoch;
     beat.body.current_metadata_offset = INT64_MAX;
     beat.body.want_fence = want_fence;
-    sem_init(&beat.answered, 0, 0);
+    sem_init(&beat.done, 0, 0);
     peers_ask_controller(f->peers, LINE_OTHERS, &beat.request);
-    sem_wait(&beat.answered);
-    sem_destroy(&beat.answered);
+    sem_wait(&beat.done);
+    sem_destroy(&beat.done);
 }
 
 static void who_was_taken_for_dead_says_at_once_that_it_lives(void **state)
