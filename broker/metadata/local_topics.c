@@ -446,7 +446,7 @@ void md_local_create_topics(struct metadata *md, struct metadata_new_topic *topi
 
         if (topics[i].error != KAFKA_NONE)
             continue;
-        /* with an earlier topic of this request */
+        /* The name may also collide with an earlier topic of this request. */
         other = colliding_topic(md_write_image(&write), topics[i].name);
         if (other != NULL)
             refuse_topic(&topics[i].error, &topics[i].error_text, KAFKA_INVALID_TOPIC_EXCEPTION,

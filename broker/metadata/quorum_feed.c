@@ -133,7 +133,7 @@ static enum pst_status apply_snapshot(struct md_quorum *quorum, struct snapshot_
         snapshot_file_drop_older(quorum->md.settings.files, quorum->copy_dir, quorum->copied_offset + 1);
         quorum->copied_offset = -1;
     }
-    /* may hold an open transaction, which the snapshot supersedes */
+    /* The change may hold an open transaction, which the snapshot supersedes. */
     image_change_end(&quorum->replay.change);
     quorum->is_changing = false;
     quorum->replay.in_transaction = false;

@@ -17,17 +17,18 @@
 
 struct metadata_image;
 
-#define METADATA_NO_LEADER       (-1)
+#define METADATA_NO_LEADER           (-1)
 
 /* The levels of metadata.version that Penstock reads (up to Kafka 4.4-IV2), and the level that it writes
  * to new logs (3.9-IV0). */
-#define METADATA_VERSION_MIN     7
-#define METADATA_VERSION_MAX     33
-#define METADATA_VERSION_WRITTEN 21
+#define METADATA_VERSION_MIN         7
+#define METADATA_VERSION_MAX         33
+#define METADATA_VERSION_WRITTEN     21
 
-#define METADATA_GROUP_VERSION   1 /* the consumer protocol of KIP-848 */
-#define METADATA_TRANSACTION_VERSION                                                                         \
-    2 /* KIP-890: Produce adds partitions; every commit or abort bumps the epoch */
+/* The consumer protocol of KIP-848. */
+#define METADATA_GROUP_VERSION       1
+/* KIP-890: Produce adds partitions to a transaction, and every commit or abort bumps the epoch. */
+#define METADATA_TRANSACTION_VERSION 2
 
 struct metadata_partition {
     _Atomic unsigned references;
