@@ -15,7 +15,7 @@
 #define CLUSTER_NAME   "kafka-cluster"
 #define BIT(operation) (1u << (operation))
 
-/* What anybody is ever asked for, by resource. */
+/* The operations that a broker ever checks, by resource type. */
 static const unsigned sensible[] = {
     [PST_ACL_TOPIC] = BIT(PST_ACL_READ) | BIT(PST_ACL_WRITE) | BIT(PST_ACL_CREATE) | BIT(PST_ACL_DELETE) |
                       BIT(PST_ACL_ALTER) | BIT(PST_ACL_DESCRIBE) | BIT(PST_ACL_DESCRIBE_CONFIGS) |
@@ -30,7 +30,7 @@ static const unsigned sensible[] = {
     [PST_ACL_USER] = BIT(PST_ACL_CREATE_TOKENS) | BIT(PST_ACL_DESCRIBE_TOKENS),
 };
 
-/* ---- Kafka's words in small letters, with dashes ---- */
+/* ---- Kafka's names in lower case, with dashes ---- */
 
 typedef const char *name_fn(int code);
 
@@ -43,7 +43,7 @@ static void put_small(const char *name, char *to, size_t room)
     to[length] = '\0';
 }
 
-/* 0: none of them.  Dashes and underscores, small letters and capitals are the same. */
+/* Returns 0 if no name matches. Ignores case, and treats dashes and underscores alike. */
 static int find_code(name_fn *name_of, int first, struct str word)
 {
     char name[32];
@@ -61,7 +61,7 @@ static int find_code(name_fn *name_of, int first, struct str word)
     return 0;
 }
 
-/* Those of `which`, separated by commas. */
+/* Joins the names whose bits are set in `which` with commas. */
 static void join_names(name_fn *name_of, int first, unsigned which, char *to, size_t room)
 {
     size_t length = 0;
@@ -77,9 +77,9 @@ static void join_names(name_fn *name_of, int first, unsigned which, char *to, si
     }
 }
 
-/* ---- reading ---- */
+/* ---- parsing ---- */
 
-/* alice, User:alice and CN=alice,O=example are users; "*" is everybody. */
+/* alice, User:alice and CN=alice,O=example are users, and "*" is every user. */
 static char *read_principal(const char *word)
 {
     size_t letters = strspn(word, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz");
@@ -125,7 +125,7 @@ static int read_resource(const struct acls *acls, const char *word, int *ret)
     return cli_usage(&acls->cli, "'%s' is nothing that has permissions; there are %s", word, names);
 }
 
-/* Brokers compare addresses as texts, so one must be written as they write it. */
+/* Brokers compare addresses as strings, so the address is normalized to their format. */
 static int read_host(const struct acls *acls, struct str host, struct acl_words *words)
 {
     struct sockaddr_storage address = {0};
@@ -165,7 +165,7 @@ static int read_hosts(const struct acls *acls, struct acl_words *words)
     return code;
 }
 
-/* Kafka would take any entry, and never look at some. */
+/* Kafka accepts any combination of operation and resource, but some never have an effect. */
 static int check_fit(const struct acls *acls, const struct acl_words *words)
 {
     unsigned strange = words->operations & ~(sensible[words->resource] | BIT(PST_ACL_ALL));
@@ -244,9 +244,9 @@ void acl_words_free(struct acl_words *words)
     *words = (struct acl_words){0};
 }
 
-/* ---- writing ---- */
+/* ---- printing ---- */
 
-/* As a shell reads it. */
+/* Prints the argument quoted for a shell. */
 static void print_word(const char *word, FILE *out)
 {
     if (word[0] != '\0' && word[strspn(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"

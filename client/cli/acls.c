@@ -1,4 +1,4 @@
-/* penstock acls: who may do what. */
+/* penstock acls: creates, lists and deletes ACLs. */
 #include "client/cli/acls.h"
 #include "client/cli/core/json_line.h"
 
@@ -41,7 +41,7 @@ static const struct cli_flag flags[] = {
     {'t', "topic", "TOPIC", CLI_TEXT(struct acls, topic), "list", "only the ACLs that apply to this topic"},
 };
 
-/* outcome NULL: it was only found. */
+/* `outcome` is NULL when the ACL is only listed. */
 static void tell_acl(const struct acls *acls, const char *outcome, const struct pst_acl *acl)
 {
     if (outcome != NULL && acls->cli.quiet)
@@ -61,14 +61,14 @@ static void tell_acl(const struct acls *acls, const char *outcome, const struct 
     }
 }
 
-/* ---- every combination of what the words say ---- */
+/* ---- expanding the arguments into ACLs ---- */
 
 struct acl_list {
     struct pst_acl *at;
     size_t count;
 };
 
-/* What the words do not say stays as it is in `entry`. */
+/* Without --host, the host of `entry` is kept. */
 static void add_for_hosts(const struct acl_words *words, struct pst_acl entry, struct acl_list *list)
 {
     for (int i = 0; i < words->host_count || i == 0; i++) {
@@ -83,7 +83,8 @@ static size_t at_least_one(int count)
     return count > 0 ? (size_t)count : 1;
 }
 
-/* group: NULL, or one that is read, too.  False: out of memory. */
+/* Builds one ACL for each combination of name, operation and host. If `group` is not NULL, adds READ on
+ * that group. Returns false if memory runs out. */
 static bool combine(const struct acl_words *words, const char *group, struct pst_acl entry,
                     struct acl_list *ret)
 {
@@ -178,7 +179,7 @@ static int deny(void *arg)
     return grant(arg, PST_ACL_DENY);
 }
 
-/* Prints what was deleted, and complains of the rest. */
+/* Prints the deleted ACLs, and an error for each filter that failed. */
 static int tell_deletions(const struct acls *acls, const struct pst_acl_deletions *deletions)
 {
     size_t deleted = 0;
@@ -202,8 +203,8 @@ static int tell_deletions(const struct acls *acls, const struct pst_acl_deletion
     return code;
 }
 
-/* Deleting a deny can grant access, which is rarely what the person who deletes ACLs expects.  False:
- * complained. */
+/* Deleting a deny can grant access, which is rarely what the person who deletes ACLs expects. Returns
+ * false after printing an error. */
 static bool confirm_denies(const struct acls *acls, const struct acl_list *filters)
 {
     size_t count = 0;
@@ -258,7 +259,7 @@ static int remove_acls(void *arg)
     return code;
 }
 
-/* Whether the entry is about one of the users named, if any are. */
+/* Returns whether the ACL is for one of the named users, or true if none is named. */
 static bool is_listed(const struct acls *acls, const struct pst_acl *acl)
 {
     for (int i = 1; i < acls->cli.argc; i++)

@@ -1,4 +1,4 @@
-/* What the files of `penstock acls` share: entries in a person's words.
+/* Shared by the files of `penstock acls`, which parses and prints ACLs in this form:
  *
  *     allow alice read,write topic orders payments --host 10.0.0.1 */
 #ifndef PENSTOCK_CLIENT_CLI_ACLS_H
@@ -9,38 +9,38 @@
 
 struct acls {
     struct cli cli;
-    const char *hosts;          /* -H: a list; NULL: everywhere */
+    const char *hosts;          /* -H: a comma-separated list; NULL: any host */
     const char *topic;          /* -t */
     const char *group;          /* -G */
-    bool only_allow, only_deny; /* delete */
-    bool prefix;                /* names are beginnings */
+    bool only_allow, only_deny; /* for delete */
+    bool prefix;                /* the names are prefixes */
 };
 
-/* What the words after the verb are about.  Texts live until acl_words_free. */
+/* The parsed arguments after the verb. The strings are valid until acl_words_free. */
 struct acl_words {
     char *principal;     /* "User:alice" */
-    unsigned operations; /* a bit for each; 0: not said */
-    int resource;        /* enum pst_acl_resource; PST_ACL_RESOURCE_ANY: not said */
+    unsigned operations; /* one bit per operation; 0 if not given */
+    int resource;        /* enum pst_acl_resource; PST_ACL_RESOURCE_ANY if not given */
     const char *const *names;
     int name_count;
-    char **hosts; /* as brokers write addresses; NULL: not said */
+    char **hosts; /* in the brokers' address format; NULL if not given */
     int host_count;
 };
 
-/* whole: nothing may be left out, and the operations must fit the resource.  CLI_OK or CLI_USAGE, which has
- * been explained. */
+/* Parses the arguments. If `whole` is set, none may be omitted, and the operations must apply to the
+ * resource. Returns CLI_OK, CLI_USAGE after printing an error, or CLI_FAILED if memory runs out. */
 int acl_words_read(const struct acls *acls, bool whole, struct acl_words *ret);
 void acl_words_free(struct acl_words *words);
 
-/* The same words for an entry, such that they can be typed again. */
+/* Prints an ACL as arguments that can be typed again. */
 void acl_words_print(const struct pst_acl *acl, FILE *out);
 
-/* Writes its fields into an open JSON object. */
+/* Writes the ACL's fields into an open JSON object. */
 void acl_put_json(struct buf *json, const struct pst_acl *acl);
-/* As cli_complain_error; says what to do where permissions are off. */
+/* Like cli_complain_error, but also explains how to enable ACLs if the broker has no authorizer. */
 void acls_complain(const struct acls *acls, const char *what, const struct pst_error *error);
 
-/* `penstock acls check`. */
+/* Runs `penstock acls check`. */
 int acls_check(void *arg);
 
 #endif

@@ -1,4 +1,5 @@
-/* penstock acls check: asks the broker for its entries, and the broker's own code what they come to. */
+/* penstock acls check: fetches the ACLs from the broker, and evaluates them with the broker's own
+ * authorizer code. */
 #include "client/cli/acls.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
@@ -19,11 +20,11 @@ static struct acl rule_of(const struct pst_acl *acl)
                         .host = str_of(acl->host)};
 }
 
-/* What the entries come to for one name.  Settings of the broker that allow more (super.users,
- * allow.everyone.if.no.acl.found) are told to nobody, as with Kafka. */
+/* The result of the ACLs for one resource name. It does not include the broker's settings that allow more
+ * (super.users, allow.everyone.if.no.acl.found), because brokers do not reveal them, as in Kafka. */
 struct judgement {
     struct acl_verdict verdict;
-    const struct pst_acl *entry; /* that decides; NULL: none */
+    const struct pst_acl *entry; /* the deciding ACL, or NULL */
 };
 
 static struct judgement judge(const struct acl_rules *rules, const struct principal *principal, int operation,
@@ -73,7 +74,7 @@ static void tell_judgement(const struct acls *acls, const char *name, const stru
     }
 }
 
-/* NULL: out of memory. */
+/* Returns NULL if memory runs out. */
 static struct acl_rules *rules_of_entries(const struct pst_acls *entries)
 {
     struct acl_rules *rules = acl_rules_new(str_of(""), false);

@@ -1,4 +1,5 @@
-/* penstock certs: an authority of one's own, and what brokers and clients need to talk encrypted. */
+/* penstock certs: creates a private CA, and the certificates and settings that brokers and clients need
+ * for TLS. */
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
@@ -55,12 +56,12 @@ static const char examples[] = "  penstock certs tls\n"
 
 struct certs {
     struct cli cli;
-    const char *broker, *client; /* NULL: none is made */
-    const char *user;            /* the first, who logs in; NULL: certificates say who somebody is */
-    const char *hosts;           /* where the broker is reached */
+    const char *broker, *client; /* names of the certificates to create, or NULL */
+    const char *user;            /* the first SASL user; NULL if clients authenticate with certificates */
+    const char *hosts;           /* the broker's host names and addresses */
     struct buf known_hosts;
-    const char *data;         /* --data; NULL: DATA in the directory, if there is a user */
-    char data_path[PATH_MAX]; /* absolute; "": the settings name none */
+    const char *data;         /* --data, or NULL */
+    char data_path[PATH_MAX]; /* absolute; "" if the run sets no log.dirs */
     struct stat data_owner;   /* of --data; all zero without the flag */
     struct broker_file old;   /* the settings from an earlier run */
     bool host_given, port_given;
@@ -143,7 +144,7 @@ static const struct cli_flag flags[] = {
 
 /* ---- files ---- */
 
-/* Nothing is written before it is clear that nothing is in the way. */
+/* Checks for existing files before anything is written. */
 static bool has_place(const struct certs *certs, const char *name, const char *option)
 {
     if (name == NULL || certs->replace ||
@@ -167,7 +168,7 @@ static void put_store(const struct certs *certs, const char *store, const char *
     client_files_put_property(to, key, path);
 }
 
-/* The broker's first name and its port. */
+/* Formats the advertised host and port. */
 static void format_broker_address(const struct certs *certs, char address[ADDRESS_BYTES])
 {
     struct str list = str_of(certs->hosts), host = list;
@@ -217,7 +218,7 @@ static void write_broker_settings(const struct certs *certs, const char *name, s
             "ssl.principal.mapping.rules=RULE:^CN=([^,]*)$/$1/,DEFAULT\n");
 }
 
-/* password NULL: the client authenticates with its certificate. */
+/* If `password` is NULL, the client authenticates with its certificate. */
 static bool write_client_settings(const struct certs *certs, const char *name, const char *password)
 {
     char address[ADDRESS_BYTES], ca[PATH_MAX], key[PATH_MAX];
@@ -287,7 +288,7 @@ static bool write_broker_files(const struct certs *certs, const char *name, cons
            save_broker_settings(certs, name);
 }
 
-/* ---- making ---- */
+/* ---- creating certificates ---- */
 
 static void tell_made(const struct certs *certs, const char *name, const struct identity *made,
                       const char *hosts)
@@ -329,7 +330,7 @@ static bool make_authority(struct certs *certs)
     bool made;
 
     (void)!getentropy(&random, sizeof random);
-    snprintf(name, sizeof name, "Penstock CA %08x", random); /* two of them are told apart */
+    snprintf(name, sizeof name, "Penstock CA %08x", random); /* distinguishes two such CAs */
     buf_init(&key, PEM_BYTES_MAX);
     buf_init(&certificate, PEM_BYTES_MAX);
     made = issuer_issue(&wish, NULL, &certs->authority) && issuer_write_key(certs->authority.key, &key) &&
@@ -419,7 +420,7 @@ static bool make_user(const struct certs *certs)
     return made;
 }
 
-/* ---- */
+/* ---- defaults ---- */
 
 /* Reads the settings of an earlier run, which stay in effect unless a flag changes them. */
 static bool adopt_old_settings(struct certs *certs)
@@ -461,7 +462,7 @@ static bool adopt_old_data(struct certs *certs)
     return true;
 }
 
-/* The settings need an absolute path. */
+/* Sets data_path, which must be absolute for the settings. */
 static bool find_data(struct certs *certs)
 {
     char current[PATH_MAX] = "";
@@ -513,8 +514,8 @@ static void put_own_hosts(const struct certs *certs, struct buf *to)
         buf_printf(to, ",%s", own);
 }
 
-/* Without --host: a broker that gets a new certificate keeps its names, and a client goes to the broker that
- * is there. The first time it is this machine. */
+/* Without --host, uses the host names of the broker's existing certificate, or on the first run this
+ * machine's names. */
 static void find_hosts(struct certs *certs)
 {
     FILE *file = out_dir_read(&certs->dir, certs->broker != NULL ? certs->broker : "broker", ".pem");

@@ -158,7 +158,7 @@ static const struct cli_syntax syntax = {.command = "cluster",
 
 int cli_cluster(int argc, char **argv)
 {
-    struct cluster_command command = {0}; /* begins with what all verbs use */
+    struct cluster_command command = {0}; /* begins with the struct cli that the other verbs expect */
     int code = cli_read(&command.cli, &syntax, argc, argv, &command);
 
     if (code == CLI_OK)

@@ -10,9 +10,9 @@
 
 #define MIN_IN_SYNC   "min.insync.replicas"
 #define DISKS_MS      5000  /* for each broker */
-#define QUORUM_MS     10000 /* several elections long */
-#define NAMED_MAX     10u   /* partitions with a problem, of each kind, for people */
-#define CONFIG_TOPICS 1000u /* asked about at once */
+#define QUORUM_MS     10000 /* long enough for several elections */
+#define NAMED_MAX     10u   /* partitions listed per kind of problem in text output */
+#define CONFIG_TOPICS 1000u /* topics per DescribeConfigs request */
 
 enum problem { NO_LEADER, UNDER_MINIMUM, UNDER_REPLICATED, REASSIGNED, PROBLEM_COUNT };
 
@@ -23,13 +23,13 @@ static const struct {
     {CHECK_NO_LEADER, "without a leader"},
     {CHECK_UNDER_MIN_ISR, "with fewer replicas in sync than " MIN_IN_SYNC},
     {CHECK_UNDER_REPLICATED, "with replicas that are not in sync"},
-    {CHECK_PASSED, "that are being moved"}, /* nothing is wrong with them */
+    {CHECK_PASSED, "that are being moved"}, /* not an error */
 };
 
-/* A broker that is there, or that has replicas and is not. */
+/* A broker that is online, or that has replicas but is missing. */
 struct broker_line {
     int32_t id;
-    const struct pst_broker_info *info; /* NULL: missing */
+    const struct pst_broker_info *info; /* NULL if the broker is missing */
     uint64_t leads;
     uint64_t replicas;
 };
@@ -38,11 +38,11 @@ struct status {
     struct cli *cli;
     const struct pst_cluster *cluster;
     const struct pst_topics *topics;
-    const struct pst_quorum *quorum; /* NULL: the cluster does not tell, as the next */
+    const struct pst_quorum *quorum; /* NULL if it could not be fetched; the same for `reassignments` */
     const struct pst_reassignments *reassignments;
     struct broker_line *brokers;
     size_t broker_count;
-    int32_t *minimum; /* min.insync.replicas by topic; 1 where nobody has to know */
+    int32_t *minimum; /* min.insync.replicas by topic; 1 for fully replicated topics */
     uint64_t partitions;
     uint64_t counts[PROBLEM_COUNT];
     struct health_report report;
@@ -51,7 +51,7 @@ struct status {
 
 /* ---- counting ---- */
 
-/* NULL: out of memory. */
+/* Returns NULL if memory runs out. */
 static struct broker_line *find_broker_line(struct status *status, int32_t id)
 {
     struct broker_line *more;
@@ -121,7 +121,8 @@ static bool is_degraded(const struct pst_topic_info *topic)
     return false;
 }
 
-/* Asks for a part of the topics that lack replicas.  Who may not read settings gets 1 for them. */
+/* Fetches min.insync.replicas for one batch of under-replicated topics. The value stays 1 if the user may
+ * not describe the topic's settings. */
 static bool ask_minimum(struct status *status, const struct pst_resource *resources, const size_t *topics,
                         size_t count)
 {
@@ -177,7 +178,7 @@ static int compare_moved(const void *a, const void *b)
     return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
 }
 
-/* NULL: it stays where it is. */
+/* Returns NULL if the partition is not being reassigned. */
 static const struct pst_reassignment *find_reassignment(const struct status *status, const char *topic,
                                                         int32_t partition)
 {
@@ -189,7 +190,7 @@ static const struct pst_reassignment *find_reassignment(const struct status *sta
                    compare_moved);
 }
 
-/* The worst that is wrong with a partition; PROBLEM_COUNT: nothing. */
+/* Returns the partition's worst problem, or PROBLEM_COUNT if it has none. */
 static enum problem problem_of(const struct status *status, size_t topic,
                                const struct pst_partition_info *partition)
 {
@@ -242,7 +243,7 @@ bool cluster_check_disks(struct cli *cli, const struct pst_cluster *cluster, str
     return is_complete;
 }
 
-/* ---- telling ---- */
+/* ---- printing ---- */
 
 static void print_ids(const int32_t *ids, size_t count)
 {
@@ -351,7 +352,7 @@ static void tell_brokers(const struct status *status)
     }
 }
 
-/* When the active controller has answered, by its own clock. */
+/* Returns the time of the active controller's response, by that controller's clock. */
 static int64_t quorum_now_ms(const struct pst_quorum *quorum)
 {
     for (size_t i = 0; i < quorum->voter_count; i++) {
@@ -459,8 +460,8 @@ static int tell_status(struct status *status)
     return health_report_level(&status->report) < HEALTH_LEVEL_DEGRADED ? CLI_OK : CLI_FAILED;
 }
 
-/* The rest can be said without them.  A refusal is a response, so it does not mean that the quorum is lost.
- */
+/* The rest of the status can be shown without the controllers. A refusal is a response, so it does not
+ * mean that the quorum is lost. */
 static void ask_controllers(struct status *status)
 {
     struct cli *cli = status->cli;

@@ -73,13 +73,14 @@ static bool is_cluster_default(const struct configs *configs)
     return configs->node != NULL && strcmp(configs->node, "default") == 0;
 }
 
-/* For people. */
+/* Returns the resource's name for messages. */
 static const char *resource_label(const struct configs *configs)
 {
     return configs->topic != NULL ? configs->topic : configs->node;
 }
 
-/* False: complained.  A request to a broker that does not exist would wait for it. */
+/* Checks that the broker exists, because a request to a missing broker would wait for it. Returns false
+ * after printing an error. */
 static bool knows_node(const struct configs *configs)
 {
     const struct pst_cluster *cluster;
@@ -109,7 +110,7 @@ static struct pst_resource resource_of(const struct configs *configs)
                : (struct pst_resource){PST_RESOURCE_BROKER, is_cluster_default(configs) ? "" : configs->node};
 }
 
-/* Connects.  CLI_OK, CLI_USAGE or CLI_FAILED. */
+/* Connects, and checks -t and -n. Returns CLI_OK, CLI_USAGE or CLI_FAILED. */
 static int find_resource(struct configs *configs)
 {
     if ((configs->topic == NULL) == (configs->node == NULL))

@@ -1,4 +1,4 @@
-/* penstock consume: records to standard output, of chosen partitions or as a member of a group. */
+/* penstock consume: prints records from chosen partitions, or as a member of a group. */
 #include "client/cli/consume.h"
 #include "client/cli/core/when.h"
 #include "common/os/output.h"
@@ -34,7 +34,7 @@ static void on_consume_interrupt(int signal_number)
     interrupted = 1;
 }
 
-/* "e@MS" is where to stop, anything else where to start. */
+/* "e@WHEN" sets where to stop; any other value sets where to start. */
 static bool take_offset(void *arg, const char *value)
 {
     struct consume *consume = arg;
@@ -74,7 +74,7 @@ static const struct cli_flag flags[] = {
      "include records of open and aborted transactions"},
 };
 
-/* False: complained. */
+/* Returns false after printing an error. */
 static bool assign_consumer(struct consume *consume)
 {
     struct pst_error error;
@@ -106,7 +106,7 @@ static void tell_gap(const struct consume *consume, const struct part *part, int
                      part->topic, part->partition, (long long)part->next, (long long)offset);
     else if (pst_consumer_bounds(consume->consumer, part->topic, part->partition, &low, NULL, NULL, NULL) ==
                  0 &&
-             low > part->next) /* else compaction or a transaction's marker has left the gap */
+             low > part->next) /* otherwise compaction or a transaction marker caused the gap */
         cli_complain(&consume->cli, "%s %d: offsets %lld to %lld are left out, the log begins at %lld now",
                      part->topic, part->partition, (long long)part->next, (long long)offset - 1,
                      (long long)low);
@@ -140,7 +140,7 @@ static void complain_poll(const struct consume *consume, const struct pst_messag
             about->topic, about->partition, (long long)about->offset);
 }
 
-/* All of one partition.  False: out of memory. */
+/* All records belong to one partition. Returns false if memory runs out. */
 static bool print_consumed(struct consume *consume, const struct pst_message *messages, size_t count)
 {
     struct part *part = consume_find_part(consume, messages[0].topic, messages[0].partition);
@@ -164,15 +164,15 @@ static bool print_consumed(struct consume *consume, const struct pst_message *me
     return true;
 }
 
-/* Call before the next poll, which may commit what this one gave.  False: complained, if it needs to be. */
+/* Must be called before the next poll, which may commit the records of this one. Returns false if the
+ * output cannot be written. */
 static bool write_consumed(struct consume *consume, size_t count)
 {
     if (consume->group == NULL)
-        return (count == POLL_RECORDS && ferror(stdout) == 0) ||
-               output_flush(); /* the program's end says why */
+        return (count == POLL_RECORDS && ferror(stdout) == 0) || output_flush(); /* main reports the error */
     if (outlet_write(&consume->outlet))
         return true;
-    if (errno != EPIPE) /* the reader has ended */
+    if (errno != EPIPE) /* EPIPE only means that the reader has exited */
         cli_complain(&consume->cli, "standard output could not be written: %s", strerror(errno));
     return false;
 }
@@ -207,7 +207,7 @@ static int read_all(struct consume *consume)
             }
         } else if (code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION && consume->group == NULL &&
                    !consume->exit_at_end) {
-            consume->topic_gone = true; /* a new one of its name is read, too */
+            consume->topic_gone = true; /* a new topic with this name will be read too */
         } else if (code != 0 && code != PST_ERR_TIMED_OUT) {
             complain_poll(consume, &messages[0], &error);
             return CLI_FAILED;
@@ -226,7 +226,7 @@ static int read_all(struct consume *consume)
     return CLI_OK;
 }
 
-/* CLI_OK, CLI_USAGE or CLI_FAILED. */
+/* Returns CLI_OK, CLI_USAGE or CLI_FAILED. */
 static int prepare_consume(struct consume *consume)
 {
     struct pst_error error;
@@ -249,7 +249,7 @@ static int prepare_consume(struct consume *consume)
     consume->name_count = 1;
     if (code != CLI_OK)
         return code;
-    /* what retention takes while it waits to be read must not end in a leap over all the rest */
+    /* If retention deletes unread records, continue at the log start instead of skipping to the end. */
     if (consume->group == NULL && !cli_has_setting(&consume->cli, "auto.offset.reset") &&
         !cli_set(&consume->cli, "auto.offset.reset", "earliest"))
         return CLI_FAILED;
@@ -281,7 +281,7 @@ static int run_consume(struct consume *consume)
     signal(SIGINT, on_consume_interrupt);
     signal(SIGTERM, on_consume_interrupt);
     if (consume->group != NULL)
-        signal(SIGPIPE, SIG_IGN); /* a member leaves its group, though its reader has ended */
+        signal(SIGPIPE, SIG_IGN); /* the member must leave its group even if the reader has exited */
     if (!isatty(STDOUT_FILENO))
         cli_progress_start(&consume->progress, &consume->cli);
     code = read_all(consume);
@@ -299,7 +299,7 @@ int cli_consume(int argc, char **argv)
     struct consume consume = {.partition = -1, .stop_ms = -1, .printer = {.out = stdout, .delimiter = "\\n"}};
     int code;
 
-    /* without aborted records, unless -u or -X asks for them */
+    /* Hide aborted records, unless -u or -X overrides this. */
     consume.cli.config = pst_config_new();
     if (consume.cli.config != NULL)
         cli_set(&consume.cli, "isolation.level", "read_committed");

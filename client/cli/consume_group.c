@@ -58,7 +58,7 @@ bool consume_subscribe(struct consume *consume)
     struct pst_error error;
     pst_err_t code;
 
-    if (consume->topic != NULL) /* argv has room: -t stood there */
+    if (consume->topic != NULL) /* argv has room, because -t came from it */
         topics[count++] = (char *)(uintptr_t)consume->topic;
     for (size_t i = 0; count > 1 && i < count; i++)
         if (topics[i][0] == '^') {
@@ -79,7 +79,7 @@ bool consume_subscribe(struct consume *consume)
     return code == 0;
 }
 
-/* NULL: given up meanwhile. */
+/* Returns NULL if the partition has been revoked since. */
 static struct part *find_id(struct consume *consume, uint64_t id)
 {
     for (size_t i = 0; i < consume->part_count; i++)
@@ -94,7 +94,7 @@ void consume_give_back(struct consume *consume)
     const struct outlet_record *unread = outlet_unread(&consume->outlet, &count);
     struct part *part = NULL;
 
-    /* backwards: the first unread record of a partition has the last word */
+    /* Iterate backwards, so that each partition ends up with its first unread offset. */
     for (size_t i = count; i-- > 0;) {
         if (part == NULL || part->id != unread[i].part)
             part = find_id(consume, unread[i].part);

@@ -1,4 +1,4 @@
-/* penstock consume: which partitions, from where to where. */
+/* penstock consume: chooses the partitions and their start and stop offsets. */
 #include "client/cli/consume.h"
 #include "client/cli/core/when.h"
 #include "common/str.h"
@@ -45,8 +45,8 @@ void consume_remove_part(struct consume *consume, struct part *part)
 
 /* ---- what to read ---- */
 
-/* For every assigned partition the first offset at or after the time; -1: there is none.  NULL: complained.
- */
+/* Returns the first offset at or after the time for each assigned partition, with -1 where there is none.
+ * Returns NULL after printing an error. */
 static struct pst_offset_query *find_consume_offsets(struct consume *consume, int64_t timestamp_ms)
 {
     struct pst_offset_query *queries = calloc(consume->assigned_count, sizeof *queries);
@@ -81,8 +81,8 @@ static bool start_at_time(struct consume *consume, int64_t timestamp_ms)
     return found != NULL;
 }
 
-/* back: `offset` counts from the end.  An offset after the end counts as the end: reading from the
- * beginning instead would be a surprise. */
+/* If `back` is set, `offset` counts from the end. An offset beyond the end is treated as the end, because
+ * a reset to the beginning would surprise the user. */
 static bool start_at_offset(struct consume *consume, int64_t offset, bool back)
 {
     struct pst_offset_query *low = find_consume_offsets(consume, PST_TIME_EARLIEST);
@@ -101,7 +101,7 @@ static bool start_at_offset(struct consume *consume, int64_t offset, bool back)
     return high != NULL;
 }
 
-/* The end of the partition, where no record is that late. */
+/* A partition without a record at or after the time is read to its end. */
 static bool stop_at_time(struct consume *consume)
 {
     struct pst_offset_query *found = find_consume_offsets(consume, consume->stop_ms);
@@ -122,7 +122,7 @@ static bool read_offset(const char *text, int64_t *ret)
 int consume_read_start(struct consume *consume)
 {
     const char *start = consume->start != NULL ? consume->start : consume->stop_ms >= 0 ? "beginning" : "end";
-    const char *time = start[0] == 's' ? start + 1 : start; /* "s@WHEN", or "@WHEN" as kcat has it */
+    const char *time = start[0] == 's' ? start + 1 : start; /* "s@WHEN" as in kcat, or "@WHEN" */
 
     consume->from = FROM_OFFSET;
     if (strcmp(start, "beginning") == 0 || strcmp(start, "earliest") == 0)
@@ -140,7 +140,7 @@ int consume_read_start(struct consume *consume)
     return CLI_OK;
 }
 
-/* False: complained. */
+/* Returns false after printing an error. */
 static bool resolve_start(struct consume *consume)
 {
     if (consume->from == FROM_TIME)

@@ -1,4 +1,4 @@
-/* penstock consume: topics that are not there, or no longer.  The client waits for them silently. */
+/* penstock consume: reports missing and deleted topics, for which the client library waits silently. */
 #include "client/cli/consume.h"
 #include "common/str.h"
 #include "common/text/regex.h"
@@ -6,12 +6,12 @@
 
 #include <string.h>
 
-#define SILENCE_US    5000000 /* without a record, before the topics are looked for again */
-#define GONE_US       500000  /* the same for a topic that is known to be gone */
+#define SILENCE_US    5000000 /* time without a record before the topics are checked again */
+#define GONE_US       500000  /* the same after the topic was deleted */
 #define LOOK_AGAIN_MS 1000
 
-/* Whether a topic that is there has the name, or matches the pattern.  A pattern that cannot be read is the
- * subscription's business. */
+/* Returns whether an existing topic has the name or matches the pattern. Returns true for an invalid
+ * pattern, which the subscription reports. */
 static bool is_there(const struct pst_topics *found, const char *name)
 {
     char reason[REGEX_ERROR_BYTES];
@@ -39,12 +39,12 @@ bool consume_look_for_topics(struct consume *consume)
 
     if (pst_describe_topics(consume->cli.client, by_pattern ? NULL : consume->names,
                             by_pattern ? 0 : consume->name_count, CLI_TIMEOUT_MS, &found, NULL) != 0)
-        return true; /* the subscription meets the same trouble and tries on */
+        return true; /* the subscription will get the same error and retry */
     for (size_t i = 0; i < consume->name_count; i++) {
         if (is_there(found, consume->names[i]))
             continue;
         if (missing == 0 && !by_pattern && cli_makes_topics(&consume->cli))
-            break; /* to subscribe is to ask for them */
+            break; /* subscribing auto-creates the topics */
         missing++;
         if (!consume->cli.quiet || consume->exit_at_end)
             cli_complain(&consume->cli, by_pattern ? "no topic matches %s%s" : "there is no topic %s%s",
@@ -55,7 +55,7 @@ bool consume_look_for_topics(struct consume *consume)
     return missing < consume->name_count || !consume->exit_at_end;
 }
 
-/* From its beginning: none of it was read yet. */
+/* Reads a recreated topic from its beginning. */
 static void read_new_topic(struct consume *consume)
 {
     for (size_t i = 0; i < consume->part_count; i++) {

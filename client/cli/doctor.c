@@ -1,4 +1,4 @@
-/* penstock doctor: the way of a client to its broker, step by step, and what stands in it. */
+/* penstock doctor: connects step by step as a client would, and reports the step that fails. */
 #include "client/cli/cluster_status.h"
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
@@ -41,9 +41,9 @@ static const char examples[] = "  penstock doctor\n"
 
 struct doctor {
     struct cli cli;
-    struct addrinfo *found; /* addresses of the broker in hand */
-    struct addrinfo *open;  /* the first of them that can be connected to */
-    bool is_near;           /* the broker was reached on this machine */
+    struct addrinfo *found; /* addresses of the current broker */
+    struct addrinfo *open;  /* the first of them that accepts a connection */
+    bool is_near;           /* the bootstrap broker is on a loopback address */
     bool failed;
 };
 
@@ -73,7 +73,7 @@ static void tell_step(struct doctor *doctor, bool good, const char *step, const 
     } else {
         cli_printf(stdout, "%-7s%-12s %s\n", good ? "ok" : "FAILED", step, text);
     }
-    fflush(stdout); /* the next step may take its time */
+    fflush(stdout); /* the next step may be slow */
 }
 
 static const char *setting(const struct doctor *doctor, const char *key)
@@ -106,7 +106,8 @@ static bool is_here(const struct addrinfo *address)
     return ntohl(((const struct sockaddr_in *)address->ai_addr)->sin_addr.s_addr) >> 24 == 127;
 }
 
-/* Finds the addresses of a name and connects to the first that listens; `step`: NULL tells of no success. */
+/* Resolves the host and connects to the first address that accepts. If `step` is NULL, reports the steps
+ * "name" and "port". Otherwise reports only a failure, under `step`. */
 static bool find_port(struct doctor *doctor, const char *step, const char *host, unsigned port,
                       const char *advice)
 {
@@ -151,7 +152,7 @@ static bool find_port(struct doctor *doctor, const char *step, const char *host,
     return false;
 }
 
-/* Goes to the first of bootstrap.servers that listens. */
+/* Finds the first of bootstrap.servers that accepts a connection. */
 static bool reach_any(struct doctor *doctor)
 {
     const char *at = setting(doctor, "bootstrap.servers");
@@ -169,7 +170,7 @@ static bool reach_any(struct doctor *doctor)
     return reached;
 }
 
-/* ---- do both mean the same ---- */
+/* ---- security protocol ---- */
 
 static const char *protocol_name(bool encrypted, bool login)
 {
@@ -216,7 +217,7 @@ static bool check_protocol(struct doctor *doctor)
 
 /* ---- with the client's own settings ---- */
 
-/* What to do about the reasons of common/auth/tls_reasons.c that do not say it themselves. */
+/* Returns advice for the messages of common/auth/tls_reasons.c that contain none. */
 static const char *certificate_advice(const char *reason)
 {
     static const char *const advice[][2] = {
@@ -234,7 +235,7 @@ static const char *certificate_advice(const char *reason)
     return "";
 }
 
-/* certificate, login and versions come out of one request. */
+/* One request checks the certificate, authentication and API versions. */
 static bool greet(struct doctor *doctor)
 {
     const struct pst_api_versions *versions;
@@ -315,7 +316,8 @@ static bool check_all_advertised(struct doctor *doctor)
 
 /* ---- permissions ---- */
 
-/* A name that is no topic's: whoever may not see it is told so, others that there is none. */
+/* Describes a topic that does not exist. The broker responds with an authorization error if the user may
+ * not see the name, and with an unknown topic otherwise. */
 static bool may_see_anything(const struct doctor *doctor)
 {
     const char *name = MISSING_TOPIC;
@@ -370,7 +372,7 @@ static void check_permissions(struct doctor *doctor)
     pst_result_free(topics);
 }
 
-/* ---- */
+/* ---- the command ---- */
 
 static int examine(struct doctor *doctor)
 {

@@ -1,4 +1,4 @@
-/* penstock du: the space topics take, asked of a broker or counted in its directories. */
+/* penstock du: the disk usage of topics, as brokers report it or as measured in data directories. */
 #include "client/cli/du.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
@@ -31,10 +31,10 @@ static const char examples[] = "  penstock du\n"
 #define DIRECTORIES_MAX 64u
 
 struct row {
-    char *name; /* of the topic, or "topic-N" */
+    char *name; /* the topic, or "topic-N" */
     uint64_t bytes;
     uint64_t partitions;
-    uint64_t mapped; /* of them */
+    uint64_t mapped; /* partitions that are written through mapped memory */
 };
 
 struct du {
@@ -147,7 +147,7 @@ static bool ask_brokers(struct du *du)
     return whole;
 }
 
-/* "orders-12", also "orders-12.<32 hex>-delete" and "-stray". */
+/* Parses "orders-12", "orders-12.<32 hex>-delete" and the same with "-stray". */
 static bool parse_du_dir(const char *name, struct str *ret_topic, int32_t *ret_partition)
 {
     size_t length = strlen(name);
@@ -167,7 +167,7 @@ static bool parse_du_dir(const char *name, struct str *ret_topic, int32_t *ret_p
     return true;
 }
 
-/* What the files take on the disk: a preallocated index has a size, and no blocks. */
+/* Counts allocated blocks, because a preallocated index has a large size but few blocks. */
 static bool sum_files(int directory_fd, const char *name, uint64_t *ret_bytes)
 {
     int fd = openat(directory_fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -177,7 +177,7 @@ static bool sum_files(int directory_fd, const char *name, uint64_t *ret_bytes)
     *ret_bytes = 0;
     if (listing == NULL)
         return errno == ENOENT ||
-               errno == ENOTDIR; /* deleted meanwhile; a file that looks like a partition */
+               errno == ENOTDIR; /* deleted meanwhile, or a file that is named like a partition */
     while ((entry = readdir(listing)) != NULL) {
         struct stat info;
 
@@ -219,7 +219,7 @@ static bool count_directory(struct du *du, const char *path)
     return whole && partitions > 0;
 }
 
-/* ---- showing ---- */
+/* ---- printing ---- */
 
 static int by_size(const void *left, const void *right)
 {

@@ -1,12 +1,12 @@
-/* What the two views of `penstock du` share: topics in du.c, log directories in du_dirs.c. */
+/* Shared by the two views of `penstock du`: topics in du.c and log directories in du_dirs.c. */
 #ifndef PENSTOCK_CLIENT_CLI_DU_H
 #define PENSTOCK_CLIENT_CLI_DU_H
 
 #include "client/cli/core/cli.h"
 
-/* In a column: "1.2 GB", or all digits. */
+/* Prints a size in a fixed-width column, as "1.2 GB" or in exact bytes. */
 void du_print_size(bool whole_bytes, uint64_t bytes);
-/* Returns the exit code. */
+/* Returns the exit status. */
 int du_show_dirs(struct cli *cli, bool whole_bytes);
 
 #endif

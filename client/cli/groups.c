@@ -354,7 +354,7 @@ static bool add_members(struct group_rows *rows, const struct pst_group_info *gr
     return true;
 }
 
-/* False: complained. */
+/* Returns false after printing an error. */
 static bool print_group(struct groups *groups, const struct pst_group_info *group)
 {
     const struct pst_group_offsets *offsets = NULL;
@@ -425,7 +425,7 @@ static bool print_members(struct groups *groups, const struct pst_group_info *gr
     return true;
 }
 
-/* Of all groups.  False: complained. */
+/* Lists the names of all groups. Returns false after printing an error. */
 static bool list_names(struct groups *groups, const char ***ret_names, const struct pst_group_list **ret)
 {
     struct pst_error error;

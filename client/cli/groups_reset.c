@@ -14,12 +14,12 @@
 
 #define LINES_BYTES_MAX ((size_t)1 << 30)
 
-/* What a reset or a deletion is about; the names of topics live here. */
+/* The partitions of a reset or a deletion, and the memory that holds their topic names. */
 struct plan_of_rows {
     struct group_rows rows;
     char *names[GROUP_TOPICS_MAX];
     const struct pst_group_offsets *committed;
-    struct arena *lines; /* of --from-file: topics point into it */
+    struct arena *lines; /* holds the topic names from --from-file */
 };
 
 static void free_plan(struct plan_of_rows *plan)
@@ -31,9 +31,9 @@ static void free_plan(struct plan_of_rows *plan)
     pst_result_free(plan->committed);
 }
 
-/* ---- which partitions ---- */
+/* ---- choosing partitions ---- */
 
-/* "0,1,2" after the topic's name. */
+/* Adds the partitions of a list such as "0,1,2". */
 static bool add_listed(struct group_rows *rows, const struct groups *groups, const char *topic,
                        const char *list)
 {
@@ -73,7 +73,7 @@ bool group_rows_add_topic(struct group_rows *rows, const struct groups *groups, 
     return true;
 }
 
-/* The rows a command is about, with what the group has committed. */
+/* Adds the rows that the flags select, with the group's committed offsets. */
 static bool choose_rows(struct plan_of_rows *plan, const struct groups *groups, const char *group)
 {
     struct group_rows committed = {0};
@@ -95,9 +95,10 @@ static bool choose_rows(struct plan_of_rows *plan, const struct groups *groups, 
     return true;
 }
 
-/* ---- where to ---- */
+/* ---- new offsets ---- */
 
-/* Sets each row's target to the first offset at or after the time, or to -1.  False: complained. */
+/* Sets each row's target to the first offset at or after the time, or to -1. Returns false after printing
+ * an error. */
 static bool find_offsets_at_time(struct plan_of_rows *plan, const struct groups *groups)
 {
     struct pst_offset_query *queries = calloc(plan->rows.count + 1, sizeof *queries);
@@ -123,7 +124,7 @@ static bool find_offsets_at_time(struct plan_of_rows *plan, const struct groups 
     return found;
 }
 
-/* Sets each row's target to the new offset.  False: complained. */
+/* Sets each row's target to the new offset. Returns false after printing an error. */
 static bool move_rows(struct plan_of_rows *plan, const struct groups *groups)
 {
     bool has_own_values = groups->reset == RESET_TIME || groups->reset_file != NULL;
@@ -151,8 +152,8 @@ static bool move_rows(struct plan_of_rows *plan, const struct groups *groups)
 
 /* ---- --from-file ---- */
 
-/* Without the blanks around it and without quotes: Kafka's tool quotes long names, spreadsheets any field.
- * A topic's name has no quote or separator in it. */
+/* Removes surrounding white space and quotes: Kafka's tool quotes long names, and spreadsheets may quote
+ * any field. A topic name cannot contain a quote or a separator. */
 static struct str trim_csv_field(struct str field)
 {
     while (field.length > 0 && (field.at[0] == ' ' || field.at[0] == '\t'))
@@ -164,7 +165,8 @@ static struct str trim_csv_field(struct str field)
     return field;
 }
 
-/* "TOPIC,PARTITION,OFFSET", or the same with semicolons.  False: it is no such line, or out of memory. */
+/* Parses "TOPIC,PARTITION,OFFSET", also with semicolons. Returns false if the line is invalid or memory
+ * runs out. */
 static bool add_line(struct plan_of_rows *plan, struct str line)
 {
     char separator = memchr(line.at, ',', line.length) != NULL ? ',' : ';';
@@ -253,7 +255,7 @@ static void print_plan(const struct plan_of_rows *plan, const struct groups *gro
     }
 }
 
-/* False: complained. */
+/* Returns false after printing an error. */
 static bool commit_plan(const struct plan_of_rows *plan, const struct groups *groups, const char *group)
 {
     struct pst_commit *commits = calloc(plan->rows.count + 1, sizeof *commits);
@@ -280,7 +282,7 @@ static bool commit_plan(const struct plan_of_rows *plan, const struct groups *gr
     return done;
 }
 
-/* Members would go on where they are, and commit that. */
+/* Active members would continue from their own positions and overwrite the new offsets. */
 static bool is_idle(const struct groups *groups, const char *group)
 {
     const struct pst_group_infos *found;

@@ -1,4 +1,4 @@
-/* penstock: the command line, sub-commands in the manner of git. */
+/* penstock: the command line client, with subcommands like git's. */
 #include "client/cli/core/cli.h"
 #include "common/os/output.h"
 
@@ -44,7 +44,7 @@ static void print_help(FILE *out)
           out);
 }
 
-/* kcat's modes, and commands that are almost right. */
+/* Reports an unknown command, with a suggestion for a typo or one of kcat's modes. */
 static int complain_command(const char *word)
 {
     static const char *const modes[][2] = {{"-P", "produce"},
@@ -70,7 +70,7 @@ static int complain_command(const char *word)
     return CLI_USAGE;
 }
 
-/* NULL: there is none of this name. */
+/* Returns NULL if no command has this name. */
 static const struct cli_command *find_command(const char *name)
 {
     const struct cli_command *command = cli_commands;

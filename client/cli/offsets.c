@@ -1,5 +1,5 @@
-/* penstock offsets: where partitions begin and end, or what offset a time has.  penstock records: deletes
- * from the front. */
+/* penstock offsets shows the start and end offsets of partitions, or finds offsets by time. penstock
+ * records deletes the oldest records. */
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
@@ -92,7 +92,7 @@ static bool read_time(const struct offsets *offsets, int64_t *ret)
     return true;
 }
 
-/* One question for all partitions, or two when both ends are wanted: lows first, then highs. */
+/* Runs all queries in one call, and prints an error for each that fails. */
 static bool query_offsets(struct offsets *offsets, struct pst_offset_query *queries, size_t count)
 {
     struct pst_error error;

@@ -28,7 +28,7 @@ static const char examples[] =
 enum {
     SIZE_MIN = 1,
     SIZE_MAX_BYTES = 1 << 30,
-    STAMP_BYTES = 16, /* of latency's values: the run's mark and the due time */
+    STAMP_BYTES = 16, /* start of each value in a latency run: the run's ID and the due time */
     POLL_MS = 100,
     POLL_RECORDS = 512,
     FLUSH_MS = 600000,
@@ -40,19 +40,19 @@ struct perf {
     const char *topic;
     int64_t count; /* -1: not given */
     int64_t size_bytes;
-    int64_t rate; /* records a second; 0: no limit */
+    int64_t rate; /* records per second; 0: no limit */
     int64_t partition;
     struct pst_producer *producer;
     struct pst_consumer *consumer;
     struct cli_progress progress;
     struct histogram latency; /* perf_delivered() or receive_stamps() fills it */
     int64_t started_us;
-    uint64_t mark;            /* latency: tells our records from older ones */
+    uint64_t mark;            /* distinguishes the records of this latency run from older ones */
     _Atomic uint64_t records; /* delivered or received */
     _Atomic uint64_t failed;
     uint64_t bytes;
     _Atomic bool told;
-    _Atomic bool ended; /* latency: sending is over */
+    _Atomic bool ended; /* the latency run has sent everything */
 };
 
 static volatile sig_atomic_t interrupted;
@@ -78,14 +78,14 @@ static const struct cli_flag flags[] = {
     {'a', "acks", "N", CLI_CALL(cli_set_acks), "produce,latency", "all (default), 1 or 0"},
 };
 
-/* CLI_OK, CLI_USAGE or CLI_FAILED. */
+/* Returns CLI_OK, CLI_USAGE or CLI_FAILED. */
 static int prepare_perf(struct perf *perf)
 {
     if (perf->topic == NULL)
         return cli_usage(&perf->cli, "no topic: give -t TOPIC");
     if (!cli_has_setting(&perf->cli, "auto.offset.reset") &&
         !cli_set(&perf->cli, "auto.offset.reset", "earliest"))
-        return CLI_FAILED; /* a slow reader goes on at what is still there */
+        return CLI_FAILED; /* a slow consumer continues at the log start */
     if (!cli_set(&perf->cli, "enable.partition.eof", "true") || !cli_connect(&perf->cli))
         return CLI_FAILED;
     signal(SIGINT, on_perf_interrupt);
@@ -94,7 +94,7 @@ static int prepare_perf(struct perf *perf)
     return CLI_OK;
 }
 
-/* ---- figures ---- */
+/* ---- results ---- */
 
 static double cpu_seconds(void)
 {
@@ -161,7 +161,7 @@ static int report(const struct perf *perf, const char *verb)
 
 /* ---- produce ---- */
 
-/* Letters that do not repeat in a short cycle, so that codecs have something to do. */
+/* Generates pseudo-random letters, so that compression has realistic work to do. */
 static char *new_payload(size_t size_bytes)
 {
     char *payload = malloc(size_bytes);
@@ -176,7 +176,7 @@ static char *new_payload(size_t size_bytes)
     return payload;
 }
 
-/* When record number `index` is to be sent. */
+/* Returns the time at which record number `index` is due. */
 static int64_t due_us(const struct perf *perf, int64_t index)
 {
     return perf->started_us + (int64_t)((double)index * 1e6 / (double)perf->rate);
@@ -198,7 +198,7 @@ static void count_failure(struct perf *perf, const struct pst_delivery *delivery
                           delivery->partition);
 }
 
-/* Thread: the client's, which alone uses the histogram until the flush has returned. */
+/* Runs on the client's thread, which is the only user of the histogram until the flush returns. */
 static void perf_delivered(const struct pst_delivery *delivery, void *arg)
 {
     struct perf *perf = arg;
@@ -239,7 +239,7 @@ static bool send_all(struct perf *perf, char *payload)
     return true;
 }
 
-/* Sends everything and waits for the answers. */
+/* Sends all records and waits for the responses. */
 static bool run_producer(struct perf *perf, pst_delivery_fn on_delivery)
 {
     char *payload = new_payload((size_t)perf->size_bytes);
@@ -280,7 +280,7 @@ static int perf_produce(void *arg)
 
 /* ---- consume ---- */
 
-/* From `where` (an offset, or PST_OFFSET_*) in every partition asked for. */
+/* Assigns the selected partitions, starting at `where` (an offset or PST_OFFSET_*). */
 static bool assign_perf_consumer(struct perf *perf, int64_t where)
 {
     struct pst_assignment *assignments;
@@ -346,7 +346,7 @@ static int perf_consume(void *arg)
         outcome = pst_consumer_poll_batch(perf->consumer, POLL_MS, messages, room, &count, &error);
 
         if (outcome == PST_ERR_PARTITION_EOF) {
-            left--; /* told once each time: what comes later is not part of the test */
+            left--; /* records that arrive after a partition's end are not waited for */
         } else if (outcome != 0 && outcome != PST_ERR_TIMED_OUT) {
             cli_complain_error(&perf->cli, "consume", &error);
             return CLI_FAILED;
@@ -380,7 +380,8 @@ static void take_stamp(struct perf *perf, const struct pst_message *message)
     histogram_add(&perf->latency, cli_now_us() - since_us);
 }
 
-/* Thread: its own.  Reads until everything sent has arrived, or nothing comes any more. */
+/* The receiver thread. Polls until every record has arrived, or none has for SILENCE_MS after sending
+ * ended. */
 static void *receive_stamps(void *arg)
 {
     struct perf *perf = arg;
@@ -404,7 +405,7 @@ static void *receive_stamps(void *arg)
     return NULL;
 }
 
-/* The first poll settles where the end is, so that nothing sent afterwards is missed. */
+/* Fetches the end offset before the run starts, so that no record sent afterwards is missed. */
 static bool settle_end(struct perf *perf)
 {
     struct pst_error error;

@@ -1,4 +1,4 @@
-/* penstock produce: standard input or files as records. */
+/* penstock produce: sends standard input or files as records. */
 #include "client/cli/core/cli.h"
 #include "client/cli/core/escape.h"
 #include "client/cli/core/json_record.h"
@@ -67,7 +67,7 @@ struct produce {
     uint64_t sent;
     uint64_t sent_bytes;
     uint64_t read_bytes;
-    uint64_t input_bytes; /* of all there is to read; 0: not known */
+    uint64_t input_bytes; /* total size of the input; 0 if unknown */
     _Atomic uint64_t failed;
     _Atomic bool told;
 };
@@ -86,7 +86,7 @@ static bool add_header(void *arg, const char *pair)
     return true;
 }
 
-/* False: complained. */
+/* Returns false after printing an error. */
 static bool set_delimiter(const struct produce *produce, const char *option, const char *value,
                           struct str *ret)
 {
@@ -143,7 +143,7 @@ static void advise_on_permission(pst_err_t code, const char *topic)
         cli_printf(stderr, "A super user grants it with: penstock acls allow USER write topic %s\n", topic);
 }
 
-/* Thread: the client's. */
+/* Runs on the client's thread. */
 static void produce_delivered(const struct pst_delivery *delivery, void *arg)
 {
     struct produce *produce = arg;
@@ -151,7 +151,7 @@ static void produce_delivered(const struct pst_delivery *delivery, void *arg)
     if (delivery->code == 0)
         return;
     produce->failed++;
-    if (atomic_exchange(&produce->told, true)) /* the first says why, the count how many */
+    if (atomic_exchange(&produce->told, true)) /* print only the first error; the others are counted */
         return;
     cli_complain_code(&produce->cli, delivery->code, delivery->text, "%s %d", delivery->topic,
                       delivery->partition);
@@ -176,7 +176,7 @@ static bool send_record(struct produce *produce, const struct pst_record *record
     return true;
 }
 
-/* A record of the options and these. */
+/* Sends a record with this key and value, and the topic, partition and headers from the flags. */
 static bool send_parts(struct produce *produce, struct str key, struct str value)
 {
     struct pst_record record = PST_RECORD_INIT;
@@ -204,7 +204,7 @@ static bool send_line(struct produce *produce, const struct lines *lines, struct
         return send_parts(produce, str_of_bytes(line.at, (size_t)(found - line.at)),
                           str_of_bytes(found + delimiter.length,
                                        line.length - (size_t)(found - line.at) - delimiter.length));
-    if (!produce->keyless_told && !produce->cli.quiet) /* the first: there may be a million */
+    if (!produce->keyless_told && !produce->cli.quiet) /* warn only once, because there may be millions */
         cli_complain(&produce->cli,
                      "%s, line %llu: no key delimiter in it; such lines are sent without a key", lines->name,
                      (unsigned long long)lines->number);
@@ -286,7 +286,7 @@ static bool send_file(struct produce *produce, const char *name)
     return sent;
 }
 
-/* A pipe has no size: then the whole stays unknown. */
+/* The total stays unknown if any input is a pipe. */
 static void measure_input(struct produce *produce)
 {
     uint64_t bytes = 0;
@@ -304,7 +304,7 @@ static void measure_input(struct produce *produce)
     produce->input_bytes = bytes;
 }
 
-/* The first one ends reading, the second one the program. */
+/* The first signal stops reading, and the second ends the program. */
 static void catch_interrupts(void)
 {
     struct sigaction action = {.sa_handler = on_produce_interrupt, .sa_flags = (int)SA_RESETHAND};
@@ -313,7 +313,7 @@ static void catch_interrupts(void)
     sigaction(SIGTERM, &action, NULL);
 }
 
-/* False: complained. */
+/* Returns false after printing an error. */
 static bool begin_transaction(struct produce *produce)
 {
     struct pst_error error;
@@ -325,7 +325,7 @@ static bool begin_transaction(struct produce *produce)
     return false;
 }
 
-/* False: nothing was committed. */
+/* Returns false if the transaction was not committed. */
 static bool end_produce_transaction(struct produce *produce, bool commit)
 {
     struct pst_error error;
@@ -339,7 +339,7 @@ static bool end_produce_transaction(struct produce *produce, bool commit)
     return false;
 }
 
-/* Whether the options say something that can be done.  CLI_OK or CLI_USAGE. */
+/* Rejects conflicting or missing flags. Returns CLI_OK or CLI_USAGE. */
 static int check_options(const struct produce *produce)
 {
     if (produce->cli.json &&
@@ -352,7 +352,7 @@ static int check_options(const struct produce *produce)
     return CLI_OK;
 }
 
-/* Else the first record would wait for max.block.ms.  False: complained. */
+/* Without this check the first record would wait for max.block.ms. Returns false after printing an error. */
 static bool topic_is_there(const struct produce *produce)
 {
     const struct pst_topics *found;
@@ -360,7 +360,7 @@ static bool topic_is_there(const struct produce *produce)
 
     if (produce->topic == NULL ||
         pst_describe_topics(produce->cli.client, &produce->topic, 1, CLI_TIMEOUT_MS, &found, NULL) != 0)
-        return true; /* the producer meets the same trouble */
+        return true; /* the producer will get the same error */
     missing = found->count > 0 && found->topics[0].code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     pst_result_free(found);
     if (!missing || cli_makes_topics(&produce->cli))
@@ -396,7 +396,7 @@ static int run_produce(struct produce *produce)
     for (int i = 0; i < produce->cli.argc && sent && !interrupted; i++)
         sent = send_file(produce, produce->cli.argv[i]);
     while (pst_producer_flush(produce->producer, CLI_TIMEOUT_MS, &error) != 0)
-        continue; /* delivery.timeout.ms ends it */
+        continue; /* delivery.timeout.ms limits the wait */
     cli_progress_end(&produce->progress);
     if (in_transaction)
         sent = end_produce_transaction(produce, sent && produce->failed == 0 && !interrupted);
@@ -426,7 +426,7 @@ int cli_produce(int argc, char **argv)
     free((char *)(uintptr_t)produce.delimiter.at);
     json_record_free(&produce.json);
     cli_end(&produce.cli);
-    if (interrupted) { /* a shell's loop ends, too */
+    if (interrupted) { /* die from the signal, so that a shell loop stops too */
         signal(interrupted, SIG_DFL);
         raise(interrupted);
     }

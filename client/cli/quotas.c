@@ -1,4 +1,4 @@
-/* penstock quotas: how much clients may use up. */
+/* penstock quotas: sets, lists and deletes client quotas. */
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
@@ -127,7 +127,7 @@ static void print_quotas(const struct pst_quota_entry *entry)
     putchar('\n');
 }
 
-/* ---- what is given ---- */
+/* ---- arguments ---- */
 
 static bool check_key(const struct quotas *quotas, const char *key)
 {
@@ -158,7 +158,7 @@ static bool read_rate(const struct quotas *quotas, const char *key, const char *
     return false;
 }
 
-/* KEY=VALUE words, or KEY alone to remove it; the '=' in argv becomes a NUL. */
+/* Parses KEY=VALUE arguments, or KEY alone for a removal. The '=' in argv becomes a NUL. */
 static bool read_quota_changes(const struct quotas *quotas, bool remove, struct pst_quota_change *changes)
 {
     for (int i = 1; i < quotas->cli.argc; i++) {
@@ -183,7 +183,7 @@ static bool is_same(const char *a, const char *b)
     return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
 }
 
-/* All quotas of exactly this entity.  False: complained. */
+/* Adds a removal for every quota of exactly this entity. Returns false after printing an error. */
 static bool find_own_quotas(const struct quotas *quotas, struct pst_quota_change *changes, size_t *count,
                             const struct pst_quotas **ret)
 {
@@ -248,7 +248,7 @@ static int alter_quotas(struct quotas *quotas, bool remove)
     return code;
 }
 
-/* Only here: list and delete must still reach quotas that were stored under such names. */
+/* Only set rejects these names: list and delete must still reach quotas that were stored under them. */
 static int set_quotas(void *arg)
 {
     struct quotas *quotas = arg;

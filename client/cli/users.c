@@ -1,4 +1,4 @@
-/* penstock users: who can log in with a password. */
+/* penstock users: manages SCRAM credentials. */
 #include "client/cli/core/cli.h"
 #include "client/cli/core/client_files.h"
 #include "client/cli/core/json_line.h"
@@ -70,7 +70,7 @@ static const struct cli_flag flags[] = {
      "the node.id for a new --data directory (default: 1)"},
 };
 
-/* Names that could never log in are refused before they are stored. */
+/* Rejects names that could never authenticate. */
 static bool is_user_name(const struct cli *cli, const char *name)
 {
     if (strncmp(name, "User:", 5) == 0)
@@ -81,7 +81,7 @@ static bool is_user_name(const struct cli *cli, const char *name)
         for (const char *at = name;; at++) {
             if (*at == '\0')
                 return true;
-            if (*at < ' ' || *at > '~') { /* also what a signed char makes negative */
+            if (*at < ' ' || *at > '~') { /* also catches bytes that are negative in a signed char */
                 cli_usage(cli, "'%s': SCRAM has names of ASCII characters only", name);
                 return false;
             }
@@ -101,7 +101,7 @@ static void complain_missing(const struct users *users, const char *name)
 
 /* ---- through a broker ---- */
 
-/* The user's mechanisms, a bit for each.  False: complained. */
+/* Fetches the user's mechanisms, one bit for each. Returns false after printing an error. */
 static bool find_credentials(const struct users *users, const char *name, unsigned *ret)
 {
     const struct pst_users *found;
@@ -127,7 +127,7 @@ static bool find_credentials(const struct users *users, const char *name, unsign
     return done;
 }
 
-/* password NULL: deletes those in `which`. */
+/* Sets the password for the mechanisms in `which`, or deletes their credentials if `password` is NULL. */
 static bool alter_user(const struct users *users, const char *name, const char *password, unsigned which)
 {
     struct pst_password_change changes[MECHANISM_COUNT];
@@ -177,8 +177,8 @@ static bool alter_offline(const struct users *users, const char *name, const cha
 
 #define CA_FILE_BYTES_MAX (4u << 20)
 
-/* Copies the CAs that this command trusts to ca.pem.  *ret_copied false: it trusts the system's.  False:
- * complained. */
+/* Copies the CAs that this command trusts to ca.pem. Sets *ret_copied to false if the command trusts the
+ * system's CAs. Returns false after printing an error. */
 static bool copy_trusted_cas(const struct out_dir *dir, bool *ret_copied)
 {
     static const char *const text_keys[] = {"ssl.truststore.certificates", "ssl.ca.pem"};

@@ -40,7 +40,7 @@ bool cli_confirm(const struct cli *cli, const char *question)
     return false;
 }
 
-/* "": nothing that would always be right. */
+/* Returns "" if no advice is right in every case. */
 static const char *advice_for(pst_err_t code)
 {
     switch (code) {

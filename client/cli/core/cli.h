@@ -1,7 +1,7 @@
-/* What the sub-commands of `penstock` share: options, output, errors.
+/* Flags, output and error reporting that all subcommands of `penstock` share.
  *
- * Exit codes: 0 done, 1 something failed, 2 the command line is wrong.  main.c checks for all commands
- * whether standard output could be written. */
+ * The exit status is 0 on success, 1 on failure and 2 for a wrong command line. main.c checks for all
+ * commands that standard output could be written. */
 #ifndef PENSTOCK_CLIENT_CLI_CORE_CLI_H
 #define PENSTOCK_CLIENT_CLI_CORE_CLI_H
 
@@ -17,47 +17,48 @@ enum {
     CLI_OK = 0,
     CLI_FAILED = 1,
     CLI_USAGE = 2,
-    CLI_HELP = -1, /* from cli_read: help was printed, which ends as CLI_OK does */
+    CLI_HELP = -1, /* cli_read printed the help; the exit status is 0 */
 };
 
-#define CLI_TIMEOUT_MS 30000 /* of one call, once a broker has answered */
-#define CLI_CONNECT_MS 5000  /* for that first answer; request.timeout.ms or max.block.ms change it */
+#define CLI_TIMEOUT_MS 30000 /* per call, once a broker has responded */
+#define CLI_CONNECT_MS 5000  /* for the first response; request.timeout.ms or max.block.ms overrides it */
 
-/* What a command does: list in "topics list".  `words` follow it, as the help writes them: "TOPIC COUNT",
- * "TOPIC...", "[GROUP]...", or "". */
+/* A command's action, such as list in "topics list". `words` describes its arguments as the help does:
+ * "TOPIC COUNT", "TOPIC...", "[GROUP]..." or "". */
 struct cli_verb {
     const char *name;
     const char *words;
-    int (*run)(void *arg); /* returns the exit code */
+    int (*run)(void *arg); /* returns the exit status */
 };
 #define CLI_VERBS_MAX 16
 
-/* What may stand on a command's line. */
+/* The flags, verbs and help of one command. */
 struct cli_syntax {
     const char *command;  /* "topics" */
     const char *usage;    /* the help above the flags */
-    const char *examples; /* the help below them */
+    const char *examples; /* the help below the flags */
     const struct cli_flag *flags;
     size_t flag_count;            /* at most 64 */
-    const char *without;          /* letters of the common options that mean nothing to it; NULL: none */
-    const struct cli_verb *verbs; /* ends with a NULL name; NULL: it has none */
+    const char *without;          /* letters of the common flags that the command rejects; NULL: none */
+    const struct cli_verb *verbs; /* ends with a NULL name; NULL if the command has no verbs */
 };
 
-/* Options every sub-command takes, unless its syntax is without them. */
+/* The state that every subcommand has, including the common flags. */
 struct cli {
     const char *command; /* "topics" */
     const struct cli_syntax *syntax;
     struct pst_config *config;
-    struct pst_client *client;   /* by cli_connect */
-    bool json;                   /* -J */
-    bool quiet;                  /* -q */
-    bool help;                   /* -h */
-    bool broker_named;           /* -b */
-    uint64_t given;              /* own options, a bit for each row of the syntax */
-    struct cli_watcher *watcher; /* connect.c */
-    char **keys;                 /* of the client's settings that -X and -F give */
+    struct pst_client *client; /* created by cli_connect */
+    bool json;                 /* -J */
+    bool quiet;                /* -q */
+    bool help;                 /* -h */
+    bool broker_named;         /* -b */
+    /* the command's own flags that were given, one bit per row of syntax->flags */
+    uint64_t given;
+    struct cli_watcher *watcher; /* see connect.c */
+    char **keys;                 /* keys of the client settings that -X and -F set */
     int key_count;
-    int argc; /* what is left, beginning with the first word that is no option */
+    int argc; /* the arguments that are not flags */
     char **argv;
 };
 
@@ -69,48 +70,49 @@ struct cli_command {
 
 extern const struct cli_command cli_commands[]; /* ends with a NULL name */
 
-/* Reads the common options (-b, -F, -X, -J, -q, -t, -h) and the command's own; words that are no options, and
- * all after "--", are collected in argv.  Returns CLI_OK to go on, or how to end (the reason, or the help,
- * was printed).  `arg` receives the flags.  A cli->config that is there already keeps its settings; else it
- * must be NULL. */
+/* Parses the common flags (-b, -F, -X, -J, -q, -t, -h) into `cli`, and the command's own flags into `arg`.
+ * Other arguments, and everything after "--", are collected in cli->argv. Returns CLI_OK if the command
+ * should run; otherwise an error or the help has been printed. cli->config must be NULL or an existing
+ * configuration, whose settings are kept. */
 int cli_read(struct cli *cli, const struct cli_syntax *syntax, int argc, char **argv, void *arg);
-/* Runs the verb that the first word names, after checking its words and options. */
+/* Runs the verb that the first argument names, after checking its arguments and flags. */
 int cli_run_verb(struct cli *cli, void *arg);
-/* The name that was probably meant; NULL: none is like it. */
+/* Returns the name that the user probably meant, or NULL if none is similar. */
 const char *cli_guess(const char *word, const char *const *names, size_t count);
 /* Prints the help for the flags that all commands share. */
 void cli_print_common_flags(FILE *out);
 
-/* Sets a client setting.  False: the error was printed. */
+/* Sets a client setting. Returns false after printing an error. */
 bool cli_set(const struct cli *cli, const char *key, const char *value);
 /* For CLI_CALL in a command whose struct begins with its struct cli: sets acks, and disables idempotence
  * unless it is "all". */
 bool cli_set_acks(void *cli, const char *acks);
-/* -X KEY=VALUE, and -F FILE: client.properties as Java's clients have it.  False: complained. */
+/* Apply -X KEY=VALUE and -F FILE (a client.properties in Java's format). Both return false after printing
+ * an error. */
 bool cli_set_pair(struct cli *cli, const char *pair);
 bool cli_load_settings(struct cli *cli, const char *path);
-/* Whether one of them has set this key. */
+/* Returns whether -X or -F has set this key. */
 bool cli_has_setting(const struct cli *cli, const char *key);
 void cli_forget_settings(struct cli *cli);
-/* Makes cli->client and waits for a broker to answer.  From here on a thread says, without -q, when brokers
- * cannot be reached.  False: the reason was printed. */
+/* Creates cli->client and waits for a broker to respond. Unless -q is given, a background thread then
+ * reports when brokers become unreachable. Returns false after printing an error. */
 bool cli_connect(struct cli *cli);
-/* Whether the settings log in as this user. */
+/* Returns whether the client authenticates as this user. */
 bool cli_logs_in_as(const struct cli *cli, const char *user);
-/* Whether a missing topic is created when a client asks for it. */
+/* Returns whether a missing topic would be auto-created; true if the broker's setting cannot be read. */
 bool cli_makes_topics(const struct cli *cli);
-/* How many partitions the topic has.  False: the reason was printed. */
+/* Fetches the topic's partition count. Returns false after printing an error. */
 bool cli_partition_count(const struct cli *cli, const char *topic, int32_t *ret_count);
 void cli_disconnect(struct cli *cli);
-/* Disconnects and frees. */
+/* Disconnects, and frees everything in `cli`. */
 void cli_end(struct cli *cli);
 
-/* "penstock COMMAND: …" on stderr: one line, with control characters escaped. */
+/* Prints "penstock COMMAND: ..." on stderr as one line, with control characters escaped. */
 void cli_complain(const struct cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* A hint for a person at a terminal: not printed with -q or -J. */
+/* Prints a hint if stderr is a terminal, except with -q or -J. */
 void cli_remark(const struct cli *cli, const char *text);
-/* "penstock COMMAND: orders 1: TEXT (NAME)", and what to do about it where that is known.  text NULL: the
- * code's own.  format: what it is about. */
+/* Prints "penstock COMMAND: orders 1: TEXT (NAME)", followed by advice for some error codes. `format`
+ * names the subject. If `text` is NULL, the code's standard text is used. */
 void cli_complain_code(const struct cli *cli, pst_err_t code, const char *text, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 /* The same for a failed library call. */
@@ -118,24 +120,25 @@ void cli_complain_error(const struct cli *cli, const char *what, const struct ps
 /* Asks at a terminal before a risky step.  True if the reply is yes, or if standard input or standard error
  * is not a terminal. */
 bool cli_confirm(const struct cli *cli, const char *question);
-/* A wrong word on the command line; returns CLI_USAGE. */
+/* Prints an error about the command line, and returns CLI_USAGE. */
 int cli_usage(const struct cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* A whole number within [min, max]; false: complained. */
+/* Parses an integer in [min, max]. Returns false after printing an error. */
 bool cli_number(const struct cli *cli, const char *name, const char *text, int64_t min, int64_t max,
                 int64_t *ret);
 
-/* What was done to what: "created orders", or {"topic":"orders","outcome":"created"}.  Nothing with -q. */
+/* Reports a completed action as "created orders" or {"topic":"orders","outcome":"created"}. Prints nothing
+ * with -q. */
 void cli_tell_done(const struct cli *cli, const char *done, const char *kind, const char *name);
 
-/* Progress of long work, on a terminal and without -q only. */
+/* A progress bar, shown only on a terminal and without -q. */
 struct cli_progress {
     bool shown;
     int64_t started_us;
     int64_t next_us;
 };
 void cli_progress_start(struct cli_progress *progress, const struct cli *cli);
-/* `part` of `whole` is done, in any unit; whole 0: not known. */
+/* `part` of `whole` is done, in any unit. `whole` is 0 if it is unknown. */
 void cli_progress_show(struct cli_progress *progress, uint64_t records, uint64_t bytes, uint64_t part,
                        uint64_t whole);
 void cli_progress_end(struct cli_progress *progress);

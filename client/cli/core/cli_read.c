@@ -1,4 +1,4 @@
-/* The words of a command line: options, verbs, and what belongs to which. */
+/* Parses a command line into flags, a verb and arguments. */
 #include "client/cli/core/cli.h"
 
 #include "common/str.h"
@@ -8,7 +8,7 @@
 
 #define DEFAULT_BROKER "127.0.0.1:9092"
 
-/* from: the option or variable that named it. */
+/* `from` is the flag or environment variable that gave the address. */
 static bool set_broker(const struct cli *cli, const char *from, const char *address)
 {
     struct pst_error error;
@@ -83,7 +83,7 @@ static void print_command_help(const struct cli_syntax *syntax)
     printf("-h   see penstock --help\n\nExamples:\n%s", syntax->examples);
 }
 
-/* By its letter, or by its long name when the letter is 0. */
+/* Finds a flag by its letter, or by its long name if the letter is 0. */
 static const struct cli_flag *find_flag(const struct cli_flag *options, size_t count, char letter,
                                         struct str name)
 {
@@ -95,7 +95,7 @@ static const struct cli_flag *find_flag(const struct cli_flag *options, size_t c
     return NULL;
 }
 
-/* CLI_OK, CLI_USAGE or CLI_HELP. */
+/* Returns CLI_OK, CLI_USAGE or CLI_HELP. */
 static int take_common(struct cli *cli, const struct cli_flag *flag, const char *value)
 {
     if (!accepts_common(cli->syntax, flag->letter))
@@ -105,23 +105,23 @@ static int take_common(struct cli *cli, const struct cli_flag *flag, const char 
     return cli->help ? CLI_HELP : CLI_OK;
 }
 
-/* The words of the command line, and what explains them. */
+/* The state of one pass over the command line. */
 struct reading {
     struct cli *cli;
     void *arg;
     int argc;
     char **argv;
-    int at;            /* the word in hand */
-    const char *round; /* letters of the common options that count in it */
+    int at;            /* index of the current argument */
+    const char *round; /* letters of the common flags that this pass applies */
 };
 
-/* What stands on the line counts more than what is in a file, wherever -F stands; and -q is known before
- * files are read.  The last round also has the words and the command's own options. */
+/* The command line is parsed in three passes, so that -q is known before files are read, and flags
+ * override a file wherever -F appears. The last pass also takes the arguments and the command's own flags. */
 static const char *const rounds[] = {"q", "F", "bXJth"};
 #define LAST_ROUND (rounds[2])
 
-/* One option: `rest` is what follows it in its word, NULL or "": nothing.  Outcome as take_common; *ret_used:
- * the rest was its value. */
+/* Parses one flag. `rest` is the remainder of its argument, or NULL or "" if there is none. Sets *ret_used
+ * if the flag takes a value. Returns the same codes as take_common. */
 static int read_option(struct reading *reading, char letter, struct str name, const char *rest,
                        bool *ret_used)
 {
@@ -148,7 +148,7 @@ static int read_option(struct reading *reading, char letter, struct str name, co
     return cli_flag_apply(reading->cli, option, *ret_used ? value : NULL, reading->arg) ? CLI_OK : CLI_USAGE;
 }
 
-/* "--name", "--name=value", "-n", "-nVALUE", "-abc". */
+/* Parses "--name", "--name=value", "-n", "-nVALUE" or "-abc". */
 static int read_argument(struct reading *reading, const char *word)
 {
     int result = CLI_OK;
@@ -209,7 +209,7 @@ int cli_read(struct cli *cli, const struct cli_syntax *syntax, int argc, char **
 
 /* ---- verbs ---- */
 
-/* Verbs of other tools. */
+/* Verbs that other tools use, each with its equivalent here. */
 static const char *const synonyms[][2] = {
     {"ls", "list"},          {"show", "describe"},
     {"info", "describe"},    {"get", "describe"},
@@ -224,7 +224,7 @@ static const char *const synonyms[][2] = {
     {"status", "ping"},      {"versions", "api-versions"},
 };
 
-/* Letters one of the two words has and the other has not: a slip of the keyboard makes two at most. */
+/* Counts the letters that only one of the two words has. A typo causes at most two. */
 static unsigned strange_letters(const char *a, const char *b)
 {
     int counts[256] = {0};
@@ -285,7 +285,7 @@ static int unknown_verb(const struct cli *cli)
     return cli_usage(cli, "unknown verb '%s', expected %s", cli->argv[0], list);
 }
 
-/* "TOPIC COUNT" are exactly two words, "TOPIC..." one or more, "[GROUP]..." any number. */
+/* "TOPIC COUNT" requires exactly two arguments, "TOPIC..." one or more, and "[GROUP]..." any number. */
 static bool word_count_fits(const char *words, int count)
 {
     int least = 0;

@@ -1,4 +1,4 @@
-/* Settings of the client that a command line gives: one by one with -X, or files of them with -F. */
+/* Client settings from the command line: single ones with -X, and files with -F. */
 #include "client/cli/core/cli.h"
 #include "common/auth/jaas.h"
 
@@ -11,7 +11,7 @@
 
 #define FILE_BYTES_MAX (1u << 20)
 
-/* False: out of memory. */
+/* Returns false if memory runs out. */
 static bool remember_key(struct cli *cli, const char *key)
 {
     char **keys = realloc(cli->keys, ((size_t)cli->key_count + 1) * sizeof *keys);
@@ -101,7 +101,7 @@ bool cli_set_pair(struct cli *cli, const char *pair)
 
 /* ---- files ---- */
 
-/* Whether the key belongs to a program in Java, and means nothing to a command. */
+/* Returns whether the key matters only to Java applications. */
 static bool is_of_programs(const char *key)
 {
     static const char *const beginnings[] = {"key.serializer",
@@ -142,7 +142,7 @@ struct loading {
     bool failed;
 };
 
-/* Like Java, which passes over what it does not know and does without blanks around a value. */
+/* Like Java's clients, ignores unknown keys and trims the value. */
 static enum pst_status load_client_setting(void *arg, const char *key, const char *value, unsigned line)
 {
     struct loading *loading = arg;

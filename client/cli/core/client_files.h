@@ -14,14 +14,15 @@ struct client_files {
     bool tls;
     const char *ca_path;   /* PEM; NULL: the system's CAs */
     const char *key_path;  /* PEM with the key and its certificate; NULL: none */
-    const char *mechanism; /* SCRAM-SHA-512 or SCRAM-SHA-256; NULL: no login */
+    const char *mechanism; /* SCRAM-SHA-512 or SCRAM-SHA-256; NULL: no SASL */
     const char *password;  /* from password_generate, so it needs no quoting */
 };
 
-/* Only the owner can read files that hold a password.  False: the error was printed. */
+/* Writes the three files. Only the owner can read them if they hold a password. Returns false after
+ * printing an error. */
 bool client_files_write(const struct out_dir *dir, const struct client_files *files);
 
-/* Appends KEY=VALUE as Java reads it. */
+/* Appends KEY=VALUE, escaped for Java. */
 void client_files_put_property(struct buf *to, const char *key, const char *value);
 
 #endif

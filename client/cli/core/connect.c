@@ -1,4 +1,4 @@
-/* Connects to the brokers, and reports trouble while a command waits for them. */
+/* Connects to the brokers, and reports connection errors while a command waits. */
 #include "client/cli/core/cli.h"
 #include "common/os/monotonic_cond.h"
 
@@ -9,36 +9,36 @@
 #include <string.h>
 #include <time.h>
 
-/* Calls of the library retry silently until their time is over.  The watcher reports why. */
+/* Library calls retry silently until they time out. The watcher thread tells the user why. */
 struct cli_watcher {
     const struct cli *cli;
     pthread_t thread;
     pthread_mutex_t lock;
     pthread_cond_t change;
-    bool ended; /* with the lock */
+    bool ended; /* guarded by `lock` */
 };
 
 #define WATCH_US   200000
-#define TROUBLE_US 1000000 /* a broker that restarts is back before that */
+#define TROUBLE_US 1000000 /* a restarting broker is back within this time */
 
-/* By one side or the other, and not to be helped by waiting. */
+/* Returns whether the client or the broker rejected the other, so that retrying cannot help. */
 static bool is_refusal(pst_err_t code)
 {
     return code == PST_ERR_TLS || code == PST_ERR_AUTHENTICATION;
 }
 
-/* With the lock, which is free while this waits.  False: ended. */
+/* The caller holds `lock`, which is released during the wait. Returns false once the watcher is stopped. */
 static bool wait_a_little(struct cli_watcher *watcher)
 {
     monotonic_cond_wait_for(&watcher->change, &watcher->lock, WATCH_US);
     return !watcher->ended;
 }
 
-/* Thread: its own.  Reports once that brokers cannot be reached, and once that they can be again. */
+/* The watcher thread. Reports once that the brokers are unreachable, and once that they are back. */
 static void *watch(void *arg)
 {
     struct cli_watcher *watcher = arg;
-    int64_t since_us = 0; /* 0: no trouble */
+    int64_t since_us = 0; /* when the error began; 0 if there is none */
     bool told = false;
 
     pthread_mutex_lock(&watcher->lock);
@@ -47,7 +47,7 @@ static void *watch(void *arg)
         pst_err_t code = pst_client_trouble(watcher->cli->client, &trouble);
 
         if (is_refusal(code))
-            continue; /* the call that waits returns, and says so */
+            continue; /* the waiting call returns and reports this error */
         if (code == PST_ERR_NONE) {
             if (told)
                 cli_complain(watcher->cli, "the broker is back");
@@ -64,7 +64,7 @@ static void *watch(void *arg)
     return NULL;
 }
 
-/* Commands work without a watcher, too. */
+/* Ignores failure, because commands also work without a watcher. */
 static void start_watcher(struct cli *cli)
 {
     struct cli_watcher *watcher = calloc(1, sizeof *watcher);
@@ -97,7 +97,8 @@ static void stop_watcher(struct cli *cli)
     cli->watcher = NULL;
 }
 
-/* How long the first answer may take: what the command line allows for requests, or for waiting. */
+/* Returns the timeout for the first response: the smaller of request.timeout.ms and max.block.ms, if the
+ * user set either. */
 static int64_t connect_ms(const struct cli *cli)
 {
     static const char *const keys[] = {"request.timeout.ms", "max.block.ms"};

@@ -5,9 +5,10 @@
 
 #include "common/str.h"
 
-/* `at` is a backslash.  The byte it stands for; returns how many characters that took. */
+/* Decodes the escape at `at`, which is a backslash, into *ret. Returns the number of characters consumed. */
 size_t escape_read(const char *at, char *ret);
-/* A malloc'ed copy with every escape replaced; it may hold NULs.  Null: out of memory. */
+/* Returns a malloc'ed copy with every escape decoded, which may contain NULs. Returns a null string if
+ * memory runs out. */
 struct str escape_expand(const char *text);
 
 #endif

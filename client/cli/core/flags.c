@@ -31,7 +31,7 @@ bool cli_flag_apply(const struct cli *cli, const struct cli_flag *flag, const ch
     return false;
 }
 
-/* "  -p, --partitions N"; returns its length. */
+/* Formats "  -p, --partitions N" and returns its length. */
 static int format_label(const struct cli_flag *flag, char label[LABEL_BYTES])
 {
     const char letter[] = {'-', flag->letter, ',', '\0'};

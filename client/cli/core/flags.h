@@ -51,7 +51,7 @@ struct cli_flag {
 
 struct cli;
 
-/* Stores a flag's value in `arg`.  False: the value is invalid, and the error was printed. */
+/* Stores a flag's value in `arg`. Returns false after printing an error if the value is invalid. */
 bool cli_flag_apply(const struct cli *cli, const struct cli_flag *flag, const char *value, void *arg);
 /* Prints the help for the flags, in two columns. */
 void cli_flags_print(const struct cli_flag *flags, size_t count, FILE *out);

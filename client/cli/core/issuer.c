@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SERIAL_BITS     127  /* positive in 16 bytes */
+#define SERIAL_BITS     127  /* fits a positive number into 16 bytes */
 #define EARLIER_SECONDS 3600 /* other machines' clocks may be behind */
 
 const char *issuer_failure(void)
@@ -90,7 +90,7 @@ static bool add_extensions(X509 *to, X509 *signer, const struct identity_wish *w
            (wish->hosts == NULL || add_hosts(to, wish->hosts));
 }
 
-/* ---- */
+/* ---- certificates ---- */
 
 static bool set_serial(X509 *certificate)
 {
@@ -147,7 +147,7 @@ bool issuer_load(FILE *certificate, FILE *key, struct identity *ret)
 
 static void append_host(const GENERAL_NAME *name, struct buf *to)
 {
-    const ASN1_STRING *value = name->d.ia5; /* an address is such a string, too */
+    const ASN1_STRING *value = name->d.ia5; /* an IP address is also an ASN1_STRING */
     char address[INET6_ADDRSTRLEN];
 
     if (name->type != GEN_DNS && name->type != GEN_IPADD)

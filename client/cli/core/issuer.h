@@ -1,7 +1,6 @@
-/* A small certificate authority, by OpenSSL's library: keys on the curve P-256, certificates signed with
- * SHA-256.
+/* A small CA built on OpenSSL. Keys use the curve P-256, and certificates are signed with SHA-256.
  *
- * All functions return false, or NULL, when OpenSSL fails; issuer_failure says why. */
+ * The functions return false when OpenSSL fails, and issuer_failure gives the reason. */
 #ifndef PENSTOCK_CLIENT_CLI_CORE_ISSUER_H
 #define PENSTOCK_CLIENT_CLI_CORE_ISSUER_H
 
@@ -18,27 +17,27 @@ struct identity {
 
 enum identity_use {
     IDENTITY_AUTHORITY,
-    IDENTITY_BROKER, /* also towards other brokers */
+    IDENTITY_BROKER, /* also valid as a client of other brokers */
     IDENTITY_CLIENT,
 };
 
 struct identity_wish {
     enum identity_use use;
     const char *name;  /* the subject's CN */
-    const char *hosts; /* of a broker: names and addresses, separated by commas */
+    const char *hosts; /* a broker's host names and addresses, separated by commas */
     int days;
 };
 
-/* An authority signs itself: `signer` is NULL. */
+/* Creates a key and a certificate. `signer` is NULL for a CA, which signs itself. */
 bool issuer_issue(const struct identity_wish *wish, const struct identity *signer, struct identity *ret);
-/* From files that issuer_write_... has made. */
+/* Reads the PEM that issuer_write_certificate and issuer_write_key produce. */
 bool issuer_load(FILE *certificate, FILE *key, struct identity *ret);
-/* Appends the names and addresses that the first certificate of the file is for, separated by commas.  False:
- * it has none. */
+/* Appends the host names and addresses of the file's first certificate, separated by commas. Returns false
+ * if there are none. */
 bool issuer_read_hosts(FILE *file, struct buf *to);
 void identity_free(struct identity *identity);
 
-/* Appends PEM.  Java reads this form of a key. */
+/* Append PEM. The key is in PKCS #8, which Java can read. */
 bool issuer_write_key(const EVP_PKEY *key, struct buf *to);
 bool issuer_write_certificate(const X509 *certificate, struct buf *to);
 

@@ -15,13 +15,14 @@ struct buf *json_line_begin(void);
 /* Closes the object and writes the line.  Exits with status 1 if memory ran out. */
 void json_line_end(FILE *out);
 
-/* A number with a fixed count of decimals. */
+/* Writes a number with a fixed count of decimals. */
 void json_put_fixed(struct buf *to, const char *name, double value, int decimals);
-/* A base64 string, or null. */
+/* Writes a base64 string, or null. */
 void json_put_base64(struct buf *to, const char *name, struct str bytes);
-/* The bytes as text.  If they are not UTF-8, a second field NAME_base64 follows with the exact bytes. */
+/* Writes the bytes as a string. If they are not UTF-8, a second field NAME_base64 follows with the exact
+ * bytes. */
 void json_put_lossless(struct buf *to, const char *name, struct str bytes);
-/* Whether a JSON string holds these bytes without loss. */
+/* Returns whether a JSON string can hold these bytes without loss. */
 bool json_is_lossless(struct str bytes);
 
 #endif

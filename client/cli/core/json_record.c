@@ -13,7 +13,7 @@ struct record_parser {
     struct json_record *it;
     struct json_reader reader;
     struct str line;
-    char *copy; /* of the line, made for the first value that is sent as JSON text */
+    char *copy; /* a copy of the line, made for the first value that is sent as JSON text */
     unsigned seen;
 };
 
@@ -46,7 +46,7 @@ static bool is_json_literal(struct str word)
     return skip_digits(&at, end) && at == end;
 }
 
-/* Skips white space.  '\0': the line has ended. */
+/* Skips white space and returns the next character, or '\0' at the end of the line. */
 static char peek_json(struct json_reader *reader)
 {
     while (reader->at < reader->end && json_record_is_blank(reader->at, 1))
@@ -115,7 +115,7 @@ static bool store_header(struct json_record *it, struct str name, struct str val
     return true;
 }
 
-/* [name, value, name, value ...] as text or base64, or {name: value, ...}, or null. */
+/* Reads [name, value, name, value, ...] as strings or base64, or {name: value, ...}, or null. */
 static bool read_headers(struct record_parser *parser, bool in_base64)
 {
     bool (*read)(struct record_parser * parser, struct str * ret) = in_base64 ? read_base64 : read_any;
@@ -145,7 +145,7 @@ static bool read_headers(struct record_parser *parser, bool in_base64)
     return reader->problem == NULL;
 }
 
-/* The bytes have the last word over the text beside them, whatever their order. */
+/* A base64 field overrides the plain field, whichever comes first. */
 static bool read_record_part(struct record_parser *parser, unsigned field, const void **ret,
                              size_t *ret_length)
 {
@@ -216,7 +216,7 @@ static bool read_member(struct record_parser *parser, struct str name)
     if (str_equal_text(name, "ts"))
         return read_timestamp(reader, &record->timestamp_ms);
     if (str_equal_text(name, "offset") || str_equal_text(name, "tstype") || str_equal_text(name, "broker"))
-        return json_skip(reader); /* the broker's to say */
+        return json_skip(reader); /* the broker assigns these */
     /* ignoring a misspelt "payload" would send a tombstone */
     return json_fail(reader, "unknown field; the fields are topic, partition, ts, headers, key and payload");
 }

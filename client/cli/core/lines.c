@@ -9,8 +9,8 @@ static bool line_ends_with(const char *text, size_t length, struct str end)
     return length >= end.length && memcmp(text + length - end.length, end.at, end.length) == 0;
 }
 
-/* Joins pieces up to the delimiter's last byte, as getdelim takes a single byte.  Returns the length; -1: out
- * of memory. */
+/* getdelim takes a single byte, so this joins pieces that end with the delimiter's last byte. Returns the
+ * length, or -1 if memory runs out. */
 static ssize_t read_pieces(struct lines *lines)
 {
     int last = (unsigned char)lines->delimiter.at[lines->delimiter.length - 1];
@@ -42,7 +42,7 @@ static enum lines_result fail_lines(const struct lines *lines, const char *reaso
     return LINES_FAILED;
 }
 
-/* Takes off what Windows puts around text.  False: complained. */
+/* Removes the byte order mark and the CR that Windows adds. Returns false after printing an error. */
 static bool trim(const struct lines *lines, char **line, size_t *length)
 {
     if (lines->number == 1 && *length >= 2 &&

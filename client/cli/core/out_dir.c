@@ -76,7 +76,7 @@ bool out_dir_is_for_service(const struct out_dir *dir)
 void out_dir_path(const struct out_dir *dir, const char *name, const char *suffix, char path[PATH_MAX])
 {
     if (snprintf(path, PATH_MAX, "%s/%s%s", dir->path, name, suffix) >= PATH_MAX)
-        path[0] = '\0'; /* no such file */
+        path[0] = '\0'; /* an empty path names no file */
 }
 
 bool out_dir_has(const struct out_dir *dir, const char *name, const char *suffix)
@@ -125,7 +125,8 @@ static bool set_access(const struct out_dir *dir, int fd, const char *file, mode
     struct stat old;
 
     if (fstatat(dir->fd, file, &old, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(old.st_mode)) {
-        /* An ordinary user cannot keep every group.  The old mode is then not safe either. */
+        /* An ordinary user may be unable to keep the old group. The old mode could then expose the file to
+         * another group. */
         if (fchown(fd, old.st_uid, old.st_gid) == 0)
             mode = old.st_mode & (mode | S_IRGRP);
     } else if (geteuid() == 0) {

@@ -16,14 +16,15 @@ struct out_dir {
     bool replace;        /* existing files are replaced, and keep their owner and mode */
 };
 
-/* Creates the directory if necessary; as root, for the owner of its parent.  False: the error was printed. */
+/* Opens the directory, and creates it if necessary. Root creates it as the owner of the parent. Returns
+ * false after printing an error. */
 bool out_dir_open(struct out_dir *dir, const struct cli *cli, const char *path, bool replace);
 void out_dir_close(struct out_dir *dir);
 /* Returns whether the process is root and another user owns the directory.  Its files are then not trusted.
  */
 bool out_dir_is_foreign(const struct out_dir *dir);
-/* Whether the directory has its group from a directory that only this group can read, as in the packages'
- * /etc/penstock (mode 2750). */
+/* Returns whether the directory inherits its group from a directory that only this group can read, like
+ * the packages' /etc/penstock (mode 2750). */
 bool out_dir_is_for_service(const struct out_dir *dir);
 
 void out_dir_path(const struct out_dir *dir, const char *name, const char *suffix, char path[PATH_MAX]);
@@ -31,13 +32,13 @@ bool out_dir_has(const struct out_dir *dir, const char *name, const char *suffix
 /* Opens NAME + SUFFIX for reading; follows no link in a foreign directory.  Returns NULL and sets errno on
  * failure. */
 FILE *out_dir_read(const struct out_dir *dir, const char *name, const char *suffix);
-/* Writes NAME + SUFFIX completely or not at all, because a broker may be reading it.  owner NULL: the
- * directory's.  False: the error was printed. */
+/* Writes NAME + SUFFIX atomically, because a broker may be reading the file. If `owner` is NULL, the
+ * directory's owner is used. Returns false after printing an error. */
 bool out_dir_write(const struct out_dir *dir, const char *name, const char *suffix, mode_t mode,
                    const struct stat *owner, const struct buf *content);
 
-/* Whether a user's or broker's name can be a file name and a certificate's CN.  False: the error was printed.
- */
+/* Checks that a user's or broker's name can be a file name and a certificate's CN. Returns false after
+ * printing an error. */
 bool out_dir_check_name(const struct cli *cli, const char *name);
 
 #endif

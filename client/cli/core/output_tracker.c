@@ -31,7 +31,8 @@ void outlet_close(struct outlet *outlet)
     free(outlet->records);
 }
 
-/* What a socket holds is only known while its reader is there, and counted with the kernel's own part. */
+/* The size of a socket's queue is known only while the reader is connected, and includes the kernel's
+ * overhead. */
 static void note_taken(struct outlet *outlet)
 {
     struct pollfd reader = {.fd = STDOUT_FILENO};
@@ -65,7 +66,7 @@ static bool grow_outlet(struct outlet *outlet)
 
 bool outlet_note(struct outlet *outlet, uint64_t part, int64_t offset)
 {
-    if (outlet->count == outlet->capacity) { /* forgets those that were read */
+    if (outlet->count == outlet->capacity) { /* drop the records that were read */
         size_t unread;
         const struct outlet_record *first = outlet_unread(outlet, &unread);
 

@@ -1,8 +1,10 @@
-/* Standard output of a group's member: records that its reader did not take must not be committed.
+/* Tracks the standard output of a group member, so that records which the reader never took are not
+ * committed.
  *
- * A pipe holds some thousand records ahead of its reader.  When the reader ends (`| head -3`), the kernel
- * still tells how many bytes were left in it; this module finds the records they belong to.  Of a socket it
- * tells that only while the reader is there: some records that were read may count as unread then. */
+ * A pipe buffers some thousand records. When the reader exits (`| head -3`), the kernel still reports how
+ * many bytes are left in the pipe, and this module finds the records that they belong to. For a socket the
+ * kernel reports this only while the reader is connected, so some records that were read may count as
+ * unread. */
 #ifndef PENSTOCK_CLIENT_CLI_CORE_OUTPUT_TRACKER_H
 #define PENSTOCK_CLIENT_CLI_CORE_OUTPUT_TRACKER_H
 
@@ -18,30 +20,30 @@ struct outlet_record {
 };
 
 struct outlet {
-    FILE *out; /* where records are printed; collected in memory until outlet_write */
+    FILE *out; /* records are printed here, and buffered in memory until outlet_write */
     char *bytes;
     size_t length;
     bool is_pipe;
-    bool is_socket;                /* as Node.js gives its children */
-    bool failed;                   /* to write */
-    int64_t written;               /* bytes, to standard output */
-    int64_t taken;                 /* of them by the reader of a socket, at least */
-    struct outlet_record *records; /* the last ones, oldest first: those that may lie in the pipe */
+    bool is_socket;                /* Node.js gives its child processes sockets */
+    bool failed;                   /* a write has failed */
+    int64_t written;               /* bytes written to standard output */
+    int64_t taken;                 /* a lower bound of the bytes that a socket's reader has taken */
+    struct outlet_record *records; /* the records that may still be in the pipe, oldest first */
     size_t count, capacity;
 };
 
-/* False: out of memory. */
+/* Returns false if memory runs out. */
 bool outlet_open(struct outlet *outlet);
 void outlet_close(struct outlet *outlet);
-/* The record printed last was this one; `part` is the caller's number for its partition.  False: out of
- * memory. */
+/* Remembers the record that was just printed. `part` is the caller's ID for its partition. Returns false
+ * if memory runs out. */
 bool outlet_note(struct outlet *outlet, uint64_t part, int64_t offset);
-/* Writes what was printed since the last call.  False: it could not be; errno says why. */
+/* Writes everything printed since the last call. Returns false and sets errno on failure. */
 bool outlet_write(struct outlet *outlet);
-/* At the end: gives the reader a moment to take what is in the pipe.  False: the reader has ended
- * before it took everything, or writing has failed. */
+/* Waits up to a second for the reader to empty the pipe. Returns false if the reader exited before it took
+ * everything, or if a write has failed. */
 bool outlet_drain(struct outlet *outlet);
-/* The oldest record that did not reach the reader, and those after it; *ret_count 0: all did. */
+/* Returns the records that did not reach the reader, oldest first. */
 const struct outlet_record *outlet_unread(const struct outlet *outlet, size_t *ret_count);
 
 #endif

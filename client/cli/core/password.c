@@ -17,7 +17,8 @@ void password_free(char *password)
     free(password);
 }
 
-/* The first line, without a byte order mark and line end.  An empty file gives "".  NULL: complained. */
+/* Returns the first line without a byte order mark and line end, or "" for an empty file. Returns NULL
+ * after printing an error. */
 static char *read_first_line(const struct cli *cli, FILE *in, const char *name)
 {
     struct lines lines = {.cli = cli, .file = in, .name = name};
@@ -39,7 +40,7 @@ static char *read_first_line(const struct cli *cli, FILE *in, const char *name)
 
 /* ---- at a terminal ---- */
 
-static struct termios shown; /* how the terminal was; for whatever ends the program meanwhile */
+static struct termios shown; /* the terminal's previous settings, which a signal handler restores */
 
 static void show_again(int signal_number)
 {
@@ -61,7 +62,7 @@ static char *ask_silently(const struct cli *cli, const char *question)
     silent = shown;
     silent.c_lflag &= ~(tcflag_t)ECHO;
     tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent);
-    fputs(question, stderr); /* only here: what is typed earlier is thrown away */
+    fputs(question, stderr); /* only now, because TCSAFLUSH discards earlier input */
     line = read_first_line(cli, stdin, "the terminal");
     tcsetattr(STDIN_FILENO, TCSADRAIN, &shown);
     fputc('\n', stderr);
@@ -88,7 +89,7 @@ static char *ask_twice(const struct cli *cli, const char *user)
     return NULL;
 }
 
-/* ---- */
+/* ---- choosing the source ---- */
 
 static char *read_file(const struct cli *cli, const char *path)
 {
@@ -102,7 +103,7 @@ static char *read_file(const struct cli *cli, const char *path)
     return line;
 }
 
-/* Clients read it from files of settings, where blanks around it would be lost. */
+/* Clients read the password from properties files, which would lose leading and trailing white space. */
 static bool is_usable(const struct cli *cli, const char *password)
 {
     size_t length = strlen(password);

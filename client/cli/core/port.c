@@ -55,7 +55,7 @@ int port_connect(const struct addrinfo *address)
     return -1;
 }
 
-/* ---- one question ---- */
+/* ---- one request ---- */
 
 static bool port_send(struct transport *transport, struct str bytes)
 {
@@ -86,8 +86,8 @@ static bool port_receive(struct transport *transport, uint8_t *to, size_t length
     return true;
 }
 
-/* Sends a request of a version whose headers are the old ones, and reads its answer.  False: there is none.
- */
+/* Sends a request in a version without flexible headers, and reads the response. Returns false if no valid
+ * response arrives. */
 static bool port_call(struct transport *transport, const struct request_header *header, const void *request,
                       struct arena *arena, void *ret)
 {
@@ -121,9 +121,9 @@ static bool port_call(struct transport *transport, const struct request_header *
            message_decode(api->response, header->api_version, &reader, arena, ret) == PST_OK;
 }
 
-/* ---- */
+/* ---- probes ---- */
 
-/* A port without login answers that it is no time for one.  The mechanism is not used any further. */
+/* A listener without SASL rejects the handshake as out of place. Authentication is not continued. */
 static void ask_for_login(struct transport *transport, const char *mechanism, struct arena *arena,
                           struct port_manners *ret)
 {
@@ -143,7 +143,8 @@ static void ask_for_login(struct transport *transport, const char *mechanism, st
                                    i == 0 ? "" : ", ", STR_FORMAT(answer.mechanisms[i]));
 }
 
-/* A client that accepts every certificate: here it only matters that there is one.  False: no TLS. */
+/* Performs a TLS handshake that accepts any certificate, because only the presence of TLS matters here.
+ * Returns false if the handshake fails. */
 static bool encrypt_port(int fd, struct transport *ret)
 {
     const struct tls_settings settings = {

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Looks at the first character of the text, which is not empty. */
+/* Checks the first character of `text`, which must not be empty. */
 static bool starts_printable(struct str text, size_t *ret_bytes)
 {
     const unsigned char *at = (const unsigned char *)text.at;

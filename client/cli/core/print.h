@@ -16,7 +16,7 @@ void cli_printf(FILE *out, const char *format, ...) __attribute__((format(printf
 void cli_vprintf(FILE *out, const char *format, va_list arguments) __attribute__((format(printf, 2, 0)));
 /* Also puts a backslash before each character in `special`. */
 void cli_print_escaped(FILE *out, struct str text, const char *special);
-/* Whether the text prints without \xNN. */
+/* Returns whether the string prints without \xNN. */
 bool cli_is_printable(struct str text);
 
 #endif

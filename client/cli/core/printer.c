@@ -16,7 +16,7 @@ static void write_part(const struct printer *printer, const void *part, size_t l
         fwrite(part, 1, length, printer->out);
 }
 
-/* `at` is a backslash; returns the characters used. */
+/* `at` is a backslash. Returns the number of characters consumed. */
 static size_t write_escape(const struct printer *printer, const char *at)
 {
     char byte;
@@ -114,7 +114,7 @@ static void write_formatted(const struct printer *printer, const struct pst_mess
     }
 }
 
-/* Names and values alternate in one list.  False: some of them are not UTF-8. */
+/* Names and values alternate in one list. Returns false if any of them is not UTF-8. */
 static bool print_record_headers(struct buf *json, const char *name, const struct pst_message *message,
                                  void (*put)(struct buf *to, const char *name, struct str bytes))
 {

@@ -1,4 +1,4 @@
-/* How `penstock consume` writes a record: as it is, by a format, or as JSON. */
+/* Prints a record for `penstock consume`: unchanged, by a format string, or as JSON. */
 #ifndef PENSTOCK_CLIENT_CLI_CORE_PRINTER_H
 #define PENSTOCK_CLIENT_CLI_CORE_PRINTER_H
 
@@ -6,14 +6,14 @@
 
 #include <stdio.h>
 
-/* Texts may hold \n, \r, \t, \0, \\ and \xNN. */
+/* The format and the delimiters may contain the escapes of escape.h. */
 struct printer {
     FILE *out;
     const char *format;        /* directives as in kcat; NULL: key, delimiter, value */
     const char *key_delimiter; /* NULL: no key */
     const char *delimiter;     /* after each record */
-    bool show_null;            /* NULL for a null key or value */
-    bool json;                 /* an object a line, with kcat's names */
+    bool show_null;            /* print NULL for a null key or value */
+    bool json;                 /* one object per line, with kcat's field names */
 };
 
 void printer_write(const struct printer *printer, const struct pst_message *message);

@@ -6,12 +6,12 @@
 
 #define DAY_MS        (24 * 3600 * INT64_C(1000))
 
-/* March 1973 and the year 9999.  A number outside is one of seconds, a date without dashes, or one of micro-
- * or nanoseconds; 0 is the beginning. */
+/* March 1973 and the year 9999. A number outside this range is probably seconds, microseconds, nanoseconds
+ * or a date without dashes. 0 is accepted as the beginning of time. */
 #define NUMBER_MS_MIN INT64_C(100000000000)
 #define NUMBER_MS_MAX INT64_C(253402300799999)
 
-/* Exactly `digits` digits with a value up to `max`. */
+/* Reads exactly `digits` digits with a value up to `max`. */
 static bool read_digits(const char **at, int digits, int max, int *ret)
 {
     int value = 0;
@@ -33,7 +33,7 @@ static bool skip(const char **at, char c)
     return true;
 }
 
-/* Z, +hh, +hh:mm, +hhmm. */
+/* Reads Z, +hh, +hh:mm or +hhmm. */
 static bool read_zone(const char **at, int64_t *ret_ms)
 {
     int sign = **at == '-' ? -1 : 1, hours, minutes = 0;
@@ -50,7 +50,7 @@ static bool read_zone(const char **at, int64_t *ret_ms)
     return true;
 }
 
-/* [hh:mm[:ss[.mmm]]] after the T. */
+/* Reads hh:mm[:ss[.mmm]] after the T. */
 static bool read_clock(const char **at, struct tm *tm, int *ret_ms)
 {
     if (!read_digits(at, 2, 23, &tm->tm_hour) || !skip(at, ':') || !read_digits(at, 2, 59, &tm->tm_min))
@@ -81,7 +81,7 @@ bool when_parse(const char *text, int64_t *ret_ms)
         return false;
     checked = tm;
     seconds = timegm(&checked);
-    if (checked.tm_mday != tm.tm_mday) /* February 30 */
+    if (checked.tm_mday != tm.tm_mday) /* for example February 30 */
         return false;
     *ret_ms = (int64_t)seconds * 1000 + ms - zone_ms;
     return *ret_ms >= 0;

@@ -57,7 +57,7 @@ void dump_problem(struct dump *dump, int64_t position, const char *format, ...)
 
 typedef bool (*dump_file_fn)(struct dump *dump, FILE *file);
 
-/* NULL: not a file of a data directory. */
+/* Returns NULL if the name is not that of a file in a data directory. */
 static dump_file_fn kind_of(const char *name)
 {
     static const struct {
@@ -123,7 +123,7 @@ static bool dump_file(struct dump *dump, const char *path, dump_file_fn show)
     return shown;
 }
 
-#define DEPTH_MAX 2 /* the log directory, its partitions */
+#define DEPTH_MAX 2 /* the log directory and its partitions */
 
 static bool dump_path(struct dump *dump, const char *path, unsigned depth);
 
@@ -183,7 +183,7 @@ static bool dump_path(struct dump *dump, const char *path, unsigned depth)
     return dump_file(dump, path, show);
 }
 
-/* How much there is to read, for the progress. */
+/* Returns the number of bytes to read, for the progress bar. */
 static uint64_t bytes_to_dump(const char *path, unsigned depth)
 {
     struct dirent **names;

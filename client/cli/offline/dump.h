@@ -1,5 +1,5 @@
-/* What the parts of `penstock dump` share.  Everything is read from files, no broker is asked; the files may
- * be those of a running broker, of Apache Kafka, or damaged. */
+/* Shared by the files of `penstock dump`, which reads files and contacts no broker. The files may belong
+ * to a running broker or to Apache Kafka, and may be damaged. */
 #ifndef PENSTOCK_CLIENT_CLI_OFFLINE_DUMP_H
 #define PENSTOCK_CLIENT_CLI_OFFLINE_DUMP_H
 
@@ -8,26 +8,27 @@
 
 struct dump {
     struct cli cli;
-    bool records;  /* -r: also the records of the batches */
-    bool problems; /* -q: only what is wrong */
-    bool verify;   /* --verify: also whether the files of a partition fit together */
+    bool records;  /* -r: also print the records of each batch */
+    bool problems; /* -q or --verify: print only problems */
+    bool verify;   /* --verify: also check that a partition's files are consistent */
     int64_t from_offset;
     int64_t count_max; /* batches or entries per file; -1: all */
 
-    const char *path;    /* of the current file */
-    int64_t next_offset; /* of the current partition: after the segments seen */
+    const char *path;    /* the current file */
+    int64_t next_offset; /* the offset after the current partition's segments so far */
     uint64_t file_count;
     uint64_t problem_count;
-    uint64_t bytes;       /* of batches */
-    uint64_t bytes_total; /* of the segments to come, with --verify */
+    uint64_t bytes;       /* bytes of batches read */
+    uint64_t bytes_total; /* size of all segments, with --verify */
     struct cli_progress progress;
 };
 
-/* A line on stderr that names the file and the place in it; counts as a problem. */
+/* Prints the file, the byte position and the message on stderr, and counts a problem. */
 void dump_problem(struct dump *dump, int64_t position, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* Each dumps one open file of its kind; false when reading failed (complained). */
+/* Each function dumps one open file of its kind, and returns false after printing an error if it cannot be
+ * read. */
 bool dump_batches(struct dump *dump, FILE *file);
 bool dump_offset_index(struct dump *dump, FILE *file);
 bool dump_time_index(struct dump *dump, FILE *file);
@@ -35,18 +36,19 @@ bool dump_txn_index(struct dump *dump, FILE *file);
 bool dump_producer_snapshot(struct dump *dump, FILE *file);
 bool dump_text(struct dump *dump, FILE *file);
 
-/* What the name of a segment or index says: the offset it begins with. */
+/* Returns the base offset in the name of a segment or index. */
 int64_t base_offset_of(const char *path);
 
-/* verify.c: whether an index entry leads to the batch with its offset; `log` is the segment's file, NULL: not
- * there. */
+/* Checks that an index entry points to a batch that can hold its offset. `log` is the segment file;
+ * nothing is checked if it is NULL. */
 void verify_place(struct dump *dump, FILE *log, int64_t entry_position, int64_t offset,
                   int64_t batch_position);
 FILE *verify_open_segment(const struct dump *dump);
-/* A text file as the daemon reads it; others than those it knows are fine. */
+/* Parses a text file with the broker's own parser, and reports a problem if that fails. */
 bool verify_text(struct dump *dump, FILE *file);
 
-/* One record, decoded where its topic (from the file's folder) tells how: metadata, groups, transactions. */
+/* Prints one record. Metadata, group and transaction records are decoded; the file's directory gives the
+ * topic. */
 void dump_record(const struct dump *dump, const struct record_batch_info *batch, const struct record *record);
 
 #endif

@@ -1,4 +1,4 @@
-/* The fixed-size entries: offset index, time index, aborted transactions; producer snapshots; text files. */
+/* Dumps offset, time and transaction indexes, producer snapshots and text files. */
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/print.h"
 #include "client/cli/offline/dump.h"
@@ -14,7 +14,7 @@ enum {
     OFFSET_ENTRY_BYTES = 8,
     TIME_ENTRY_BYTES = 12,
     TXN_ENTRY_BYTES = 34,
-    SNAPSHOT_BYTES_MAX = 64 << 20, /* a million producers and more */
+    SNAPSHOT_BYTES_MAX = 64 << 20, /* enough for over a million producers */
     SNAPSHOT_PREFIX_BYTES = 6,     /* version, CRC */
 };
 
@@ -25,7 +25,8 @@ int64_t base_offset_of(const char *path)
     return strtoll(slash == NULL ? path : slash + 1, NULL, 10);
 }
 
-/* Reads entry after entry; *position counts bytes.  False at the end, or after count_max entries. */
+/* Reads the next entry and advances the byte count *position. Returns false at the end, or after count_max
+ * entries. */
 static bool next_entry(struct dump *dump, FILE *file, uint8_t *entry, size_t size, int64_t *position)
 {
     size_t length;
@@ -48,8 +49,7 @@ static bool is_zero(const uint8_t *entry, size_t size)
     return true;
 }
 
-/* The index of a segment in use has unused room after its entries, filled with zeros: the first zero entry
- * after another one ends it. */
+/* The index of an active segment is padded with zeros, so the first all-zero entry ends it. */
 bool dump_offset_index(struct dump *dump, FILE *file)
 {
     int64_t base = base_offset_of(dump->path);

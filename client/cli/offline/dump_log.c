@@ -1,19 +1,19 @@
-/* Record batches of a segment or a metadata snapshot, checked one after the other. */
+/* Dumps and checks the record batches of a segment or a metadata snapshot. */
 #include "client/cli/core/json_line.h"
 #include "client/cli/offline/dump.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-/* Inflated bytes of one batch that are looked at: far above what any broker accepts. */
+/* The limit on one decompressed batch, far above what any broker accepts. */
 #define INFLATED_MAX ((size_t)1 << 30)
 
 struct scan {
     struct dump *dump;
     FILE *file;
-    int64_t position; /* of the batch in hand */
+    int64_t position; /* of the current batch */
     int64_t file_bytes;
-    uint8_t *bytes; /* the batch */
+    uint8_t *bytes; /* the current batch */
     size_t capacity;
     int64_t next_offset; /* the lowest offset the next batch may have */
     int64_t shown;
@@ -101,7 +101,7 @@ static void show_batch(struct scan *scan, const struct record_batch_info *info)
     walk_records(scan, info);
 }
 
-/* The rest of the file from the batch's position on: only zeros? */
+/* Returns whether the file has only zeros from the current position on. */
 static bool is_prepared_space(struct scan *scan)
 {
     uint8_t block[65536];
@@ -118,7 +118,8 @@ static bool is_prepared_space(struct scan *scan)
     return true;
 }
 
-/* What follows the last batch: nothing, space prepared by a running or killed broker, or a torn batch. */
+/* Reports what follows the last batch: space that a running or killed broker preallocated, or a torn
+ * batch. */
 static void show_tail(struct scan *scan, const char *why)
 {
     int64_t left = scan->file_bytes - scan->position;
@@ -131,7 +132,7 @@ static void show_tail(struct scan *scan, const char *why)
     }
 }
 
-/* Reads the batch at the position; NULL, or why there is none. */
+/* Reads the batch at the current position. Returns NULL on success, or else the reason. */
 static const char *read_dump_batch(struct scan *scan, struct record_batch_info *ret)
 {
     uint8_t header[RECORD_BATCH_HEADER_BYTES];
@@ -173,7 +174,7 @@ bool dump_batches(struct dump *dump, FILE *file)
         cli_complain(&dump->cli, "%s: cannot be read", dump->path);
         return false;
     }
-    if (is_segment && dump->verify) { /* its name says where it begins, and nothing may overlap */
+    if (is_segment && dump->verify) { /* the name gives the base offset, and segments must not overlap */
         int64_t base_offset = base_offset_of(dump->path);
 
         if (base_offset < dump->next_offset)

@@ -12,7 +12,7 @@
 
 #define DECODED_BYTES_MAX ((size_t)64 << 20)
 
-/* ---- bytes for people ---- */
+/* ---- ordinary records ---- */
 
 static void print_record_text(struct str text)
 {
@@ -33,7 +33,7 @@ static void print_part(struct buf *json, const char *name, struct str text)
 struct headers {
     struct str *names, *values;
     struct repeated *repeated;
-    uint32_t *next; /* the next one of the same name; 0: none */
+    uint32_t *next; /* index of the next header with the same name; 0: none */
     uint32_t count;
 };
 
@@ -70,7 +70,7 @@ static bool collect_headers(struct arena *arena, struct str rest, struct headers
     return true;
 }
 
-/* An object, as it always was; a name that comes more than once has the list of its values. */
+/* Writes the headers as an object. A repeated name gets a list of its values. */
 static void print_json_headers(struct buf *json, struct str raw)
 {
     struct arena *arena = arena_new(DECODED_BYTES_MAX);
@@ -126,7 +126,7 @@ static void print_plain(struct buf *json, const struct record *record)
     print_json_headers(json, record->raw_headers);
 }
 
-/* ---- records the broker itself writes ---- */
+/* ---- internal records ---- */
 
 static const struct message_schema *schema_named(const char *name)
 {
@@ -140,7 +140,8 @@ static const struct message_schema *schema_named(const char *name)
     return NULL;
 }
 
-/* `belongs` tells the records of groups, transactions and share groups apart: each number from 0. */
+/* `belongs` distinguishes group, transaction and share group records, because each family numbers its
+ * types from 0. */
 static const struct message_schema *schema_of_kind(const char *kind, int16_t number,
                                                    bool (*belongs)(const char *))
 {
@@ -175,7 +176,8 @@ static bool is_of_groups(const char *name)
     return !is_of_transactions(name) && !is_of_share_state(name);
 }
 
-/* Prints `,"name":{"type":…,"version":…,"data":…}` or `  type vN {…}`; false: not decodable. */
+/* Prints `,"name":{"type":…,"version":…,"data":…}` or `  type vN {…}`. Returns false if the message cannot
+ * be decoded. */
 static bool print_decoded(struct buf *json, const char *name, const struct message_schema *schema,
                           int16_t version, struct wire_reader *reader)
 {
@@ -208,7 +210,7 @@ static bool print_decoded(struct buf *json, const char *name, const struct messa
     return decoded;
 }
 
-/* The value's version is its first field, or stands in front of an EndTxnMarker. */
+/* The version is the value's first field, except in an EndTxnMarker, where it precedes the message. */
 static bool print_control(struct buf *json, const struct record *record)
 {
     static const char *const names[] = {
@@ -233,7 +235,7 @@ static bool print_control(struct buf *json, const struct record *record)
     return print_decoded(json, "decoded", schema_named(schemas[type]), version, type <= 1 ? &peek : &value);
 }
 
-/* Value: frame version, type, version, message. */
+/* The value consists of the frame version, the type, the version and the message. */
 static bool print_metadata(struct buf *json, const struct record *record)
 {
     struct wire_reader value = wire_reader_of(record->value.at, record->value.length);
@@ -246,7 +248,8 @@ static bool print_metadata(struct buf *json, const struct record *record)
                          &value);
 }
 
-/* Key: its type and the key; value: version and message, null for a tombstone. */
+/* The key consists of a type and a message. The value consists of a version and a message, or is null for
+ * a tombstone. */
 static bool print_coordinator(struct buf *json, const struct record *record,
                               bool (*belongs)(const char *name))
 {
@@ -257,7 +260,7 @@ static bool print_coordinator(struct buf *json, const struct record *record,
     int16_t version;
 
     if (belongs == is_of_groups && type == 0)
-        type = 1; /* an offset commit is keyed 0 or 1, and means the same */
+        type = 1; /* key types 0 and 1 are the same offset commit */
     schema = schema_of_kind("key", type, belongs);
     if (key.status != PST_OK || schema == NULL ||
         !print_decoded(json, "key", schema, message_version_min(schema), &key))
@@ -276,7 +279,7 @@ static bool print_coordinator(struct buf *json, const struct record *record,
     return true;
 }
 
-/* The file's folder is the topic and the partition. */
+/* The file's directory is named TOPIC-PARTITION. */
 static bool is_in_topic(const char *path, const char *topic)
 {
     const char *end = strrchr(path, '/');

@@ -18,7 +18,7 @@ struct secrets {
     uint8_t salted[SCRAM_KEY_BYTES_MAX];
 };
 
-/* The credential refers to the secrets. */
+/* The credential points into `secrets`. */
 static bool hash_offline(const struct offline_user *user, struct metadata_altered_credential *credential,
                          struct secrets *secrets)
 {
@@ -32,7 +32,7 @@ static bool hash_offline(const struct offline_user *user, struct metadata_altere
                                secrets->salted);
 }
 
-/* Whoever has one password of two is deleted with it. */
+/* Deleting a user succeeds even if the user has credentials for only one of the two mechanisms. */
 static bool check_outcomes(const struct cli *cli, const struct offline_user *user,
                            const struct metadata_altered_credential *credentials, unsigned count)
 {
@@ -49,7 +49,8 @@ static bool check_outcomes(const struct cli *cli, const struct offline_user *use
     return true;
 }
 
-/* They keep the usual mode: only the data directory itself is private.  Opening it reports any error. */
+/* The parents get the usual mode, because only the data directory itself is private. Errors are reported
+ * when that directory is opened. */
 static void create_parents(const char *data)
 {
     char path[PATH_MAX];
@@ -86,7 +87,7 @@ bool offline_user_alter(const struct cli *cli, const struct offline_user *user)
     }
     buf_init(&reason, REASON_BYTES_MAX);
     create_parents(user->data);
-    mask = umask(077); /* the metadata holds what a password can be guessed from */
+    mask = umask(077); /* the metadata holds hashes from which a password can be guessed */
     if (status == PST_OK)
         status = offline_alter_credentials(user->data, user->node, credentials, count, &reason);
     umask(mask);

@@ -1,4 +1,4 @@
-/* Users in a data directory that no daemon uses. */
+/* Changes SCRAM credentials in a data directory that no broker is using. */
 #ifndef PENSTOCK_CLIENT_CLI_OFFLINE_OFFLINE_USER_H
 #define PENSTOCK_CLIENT_CLI_OFFLINE_OFFLINE_USER_H
 
@@ -6,14 +6,14 @@
 
 struct offline_user {
     const char *data; /* the directory, which may be new */
-    int32_t node;     /* node.id of the broker it belongs to, if it is new */
+    int32_t node;     /* the node.id to record in a new directory */
     const char *name;
     int mechanism;        /* enum pst_scram_mechanism; 0: all of them */
-    const char *password; /* NULL: the user is deleted */
+    const char *password; /* NULL deletes the user */
     int32_t iterations;
 };
 
-/* False: complained. */
+/* Returns false after printing an error. */
 bool offline_user_alter(const struct cli *cli, const struct offline_user *user);
 
 #endif

@@ -23,12 +23,12 @@ struct promotion {
     const struct cli *cli;
     const char *controllers;
     struct ownership ownership;
-    struct log_dir *dir; /* locked: no daemon can start meanwhile */
+    struct log_dir *dir; /* locked, so that no broker can start meanwhile */
     const struct metadata_image *image;
     struct buf bootstrap;
-    char *log;  /* the metadata as it is */
-    char *kept; /* where it goes, out of log.dirs: it must not be opened again */
-    char *file; /* for the controllers */
+    char *log;  /* the current metadata log */
+    char *kept; /* its new path, outside log.dirs because it must not be opened again */
+    char *file; /* the bootstrap file for the controllers */
 };
 
 static char *join_text(const char *a, const char *b)
@@ -38,7 +38,7 @@ static char *join_text(const char *a, const char *b)
     return asprintf(&text, "%s%s", a, b) < 0 ? NULL : text;
 }
 
-/* ---- what stands against it ---- */
+/* ---- preconditions ---- */
 
 static bool has_file(const char *directory, const char *name)
 {
@@ -67,7 +67,7 @@ static bool may_promote(const struct cli *cli, const char *directory)
     return true;
 }
 
-/* With the lock. */
+/* The caller holds the directory's lock. */
 static bool is_ready(const struct cli *cli, const char *directory, const struct meta_properties *meta)
 {
     if (!metadata_was_alone(directory, meta->node_id)) {
@@ -122,7 +122,7 @@ static bool read_promoted(struct promotion *promotion, const char *directory)
     return status == PST_OK;
 }
 
-/* ---- doing ---- */
+/* ---- writing ---- */
 
 static bool write_promoted(const struct promotion *promotion, const char *directory)
 {
@@ -134,7 +134,8 @@ static bool write_promoted(const struct promotion *promotion, const char *direct
     }
     if (ownership_move_to_parent(&promotion->ownership, directory, METADATA_DIR_NAME,
                                  strrchr(promotion->kept, '/') + 1)) {
-        if (mkdir(promotion->log, MODE_DIR) == 0) /* without it a start alone would begin with nothing */
+        /* otherwise a standalone start would begin with empty metadata */
+        if (mkdir(promotion->log, MODE_DIR) == 0)
             incarnation_forget(&posix_files, promotion->log);
         return true;
     }
@@ -144,7 +145,7 @@ static bool write_promoted(const struct promotion *promotion, const char *direct
     return false;
 }
 
-/* ---- telling ---- */
+/* ---- printing ---- */
 
 static void tell_steps(const struct promotion *promotion, bool dry_run)
 {

@@ -1,10 +1,11 @@
-/* penstock cluster promote: a broker that was a cluster of its own joins controllers, with all it has. */
+/* penstock cluster promote: prepares a standalone broker, with all its metadata, to join KRaft
+ * controllers. */
 #ifndef PENSTOCK_CLIENT_CLI_OFFLINE_PROMOTE_H
 #define PENSTOCK_CLIENT_CLI_OFFLINE_PROMOTE_H
 
 #include "client/cli/core/cli.h"
 
-/* `controllers`: where they will be, for the commands it explains; NULL: not said.  Returns the exit code. */
+/* `controllers` is the address list for the printed steps, or NULL. Returns the exit status. */
 int promote_directory(const struct cli *cli, const char *directory, const char *controllers, bool dry_run);
 
 #endif

@@ -1,8 +1,8 @@
-/* penstock recover --dry-run: what a start of the daemon would cut, rebuild or refuse.
+/* penstock recover --dry-run: shows what a broker start would truncate, rebuild or refuse.
  *
- * The daemon's own recovery runs, on a picture of the data: a scratch directory with links to the files.
- * Files of the data are opened for reading only; what recovery would do to them is noted, what it makes anew
- * lands in the scratch directory.  So this says what a start does. */
+ * The command runs the broker's own recovery on a mirror of the data: a scratch directory with symbolic
+ * links to the files. The real files are opened read-only. Changes that recovery would make to them are
+ * only noted, and new files go into the scratch directory. The result is therefore what a real start does. */
 #include "client/cli/core/cli.h"
 #include "client/cli/core/json_line.h"
 #include "client/cli/core/ownership.h"
@@ -41,9 +41,9 @@ static const char usage[] =
 static const char examples[] = "  penstock recover --dry-run /var/lib/penstock\n"
                                "  penstock recover -n -q /var/lib/penstock && systemctl start penstock\n";
 
-#define NOTES_MAX 1000u /* of one partition; more are counted */
+#define NOTES_MAX 1000u /* per partition; further notes are dropped */
 
-/* What recovery did to the partition in hand. */
+/* The changes that recovery would make to the current partition. */
 struct notes {
     bool listening;
     char *lines[NOTES_MAX];
@@ -51,7 +51,7 @@ struct notes {
     int64_t cut_bytes;
 };
 
-/* file_ops have no argument, and one partition is looked at at a time. */
+/* Global, because file_ops take no context argument. Partitions are checked one at a time. */
 static struct notes notes;
 
 struct recover {
@@ -64,12 +64,12 @@ struct recover {
     bool clean;
     struct offset_checkpoint *recovery_points;
     struct offset_checkpoint *start_offsets;
-    struct metadata *metadata; /* NULL: not read (yet) */
+    struct metadata *metadata; /* NULL if not read yet */
     uint64_t partitions;
     uint64_t changed;
     uint64_t refused;
     int64_t cut_bytes;
-    uint64_t bytes; /* looked at */
+    uint64_t bytes; /* checked so far */
     uint64_t bytes_total;
     struct cli_progress progress;
 };
@@ -78,7 +78,7 @@ static const struct cli_flag recover_flags[] = {
     {'n', "dry-run", NULL, CLI_SWITCH(struct recover, dry_run), NULL, "required"},
 };
 
-/* ---- the picture ---- */
+/* ---- the mirror ---- */
 
 static void note_repair(const char *format, ...) __attribute__((format(printf, 1, 2)));
 static void note_repair(const char *format, ...)
@@ -120,7 +120,7 @@ static bool is_data(int fd)
     return (fcntl(fd, F_GETFL) & O_ACCMODE) == O_RDONLY;
 }
 
-/* Size of what a link stands for. */
+/* Returns the size of the link's target. */
 static int64_t linked_size(const char *path)
 {
     struct stat info;
@@ -150,7 +150,7 @@ static ssize_t dry_pwritev(int fd, const struct iovec *iov, int count, off_t off
     return length;
 }
 
-/* A killed broker leaves reserved zeros after the last record: cutting them loses nothing. */
+/* A killed broker leaves preallocated zeros after the last record, and truncating them loses nothing. */
 static bool is_reserved_space(int fd, off_t from)
 {
     char block[65536];
@@ -179,7 +179,7 @@ static int dry_ftruncate(int fd, off_t length)
     if (got < 0 || fstat(fd, &info) != 0)
         return -1;
     path[got] = '\0';
-    if (!path_ends_with(path, ".log")) { /* an index of aborted transactions: filled again by the scan */
+    if (!path_ends_with(path, ".log")) { /* a transaction index, which the scan refills */
         note_repair("write %s anew", name_of(path));
     } else if (info.st_size > length && is_reserved_space(fd, length)) {
         note_repair("give back %lld reserved bytes of %s", (long long)(info.st_size - length), name_of(path));
@@ -254,8 +254,8 @@ static char *join_path(const char *directory, const char *name)
     return asprintf(&path, "%s/%s", directory, name) < 0 ? NULL : path;
 }
 
-/* Links to every file of the partition, in a directory of the same name; *ret_bytes: of its segments.  NULL:
- * told. */
+/* Creates a scratch directory with links to all files of the partition, and returns its path. *ret_bytes
+ * is the size of the segments. Returns NULL after printing an error. */
 static char *make_picture(struct recover *recover, const char *name, uint64_t *ret_bytes)
 {
     char *from = join_path(recover->directory, name);
@@ -289,7 +289,7 @@ static char *make_picture(struct recover *recover, const char *name, uint64_t *r
 
 /* ---- one partition ---- */
 
-/* The metadata as a start reads it; recover->metadata stays for the partitions. */
+/* Opens the metadata as a start would. recover->metadata stays open for checking the partitions. */
 static enum pst_status open_scratch_metadata(struct recover *recover, char **ret_text)
 {
     struct metadata_settings settings = {.clock = &real_clock,
@@ -309,7 +309,7 @@ static enum pst_status open_scratch_metadata(struct recover *recover, char **ret
     return metadata_open(&settings, &recover->metadata, ret_text);
 }
 
-/* Whether the metadata knows the partition; true without metadata. */
+/* Returns whether the metadata has the partition, or true if there is no metadata. */
 static bool partition_is_known(const struct recover *recover, const char *path, struct str topic,
                                int32_t partition)
 {
@@ -331,7 +331,7 @@ static bool partition_is_known(const struct recover *recover, const char *path, 
     return known;
 }
 
-/* What matters of the settings for a recovery; Kafka's defaults. */
+/* Kafka's defaults for the settings that affect recovery; the other limits are disabled. */
 static const struct log_config config = {
     .segment_bytes = 1 << 30,
     .segment_ms = INT64_MAX,
@@ -397,7 +397,7 @@ static void print_notes(const struct recover *recover, const char *name, const c
         cli_printf(stdout, "%s: as it is\n", name);
 }
 
-/* Texts of the recovery name files of the picture. */
+/* Removes the scratch directory's path from a recovery error. */
 static const char *real_reason(const struct recover *recover, const char *text, enum pst_status status)
 {
     size_t length = strlen(recover->scratch);
@@ -446,7 +446,7 @@ static bool look_at(struct recover *recover, const char *name, struct str topic,
 
 /* ---- a data directory ---- */
 
-/* NULL: told. */
+/* Returns an empty checkpoint if the file is missing or damaged, and NULL if memory runs out. */
 static struct offset_checkpoint *load_recover_checkpoint(const struct recover *recover, const char *name)
 {
     struct offset_checkpoint *checkpoint = NULL;
@@ -521,7 +521,7 @@ static bool look_at_all(struct recover *recover, struct dirent **names, int coun
     return false;
 }
 
-/* By name, but the metadata says which partitions there are. */
+/* Sorts by name, but puts the metadata first, because it determines which partitions exist. */
 static int metadata_first(const struct dirent **left, const struct dirent **right)
 {
     int order = (strcmp((*right)->d_name, METADATA_DIR_NAME) == 0) -
@@ -564,7 +564,7 @@ static bool make_scratch(struct recover *recover)
 {
     const char *base = getenv("TMPDIR");
 
-    if (access("/dev/shm", W_OK) == 0) /* links and small files: a busy disk need not see them */
+    if (access("/dev/shm", W_OK) == 0) /* keeps the links and small files off a busy disk */
         base = "/dev/shm";
     recover->scratch = join_path(base == NULL ? "/tmp" : base, "penstock-recover-XXXXXX");
     if (recover->scratch != NULL && mkdtemp(recover->scratch) != NULL &&
@@ -590,7 +590,7 @@ static int run_recover(struct recover *recover)
             return CLI_FAILED;
     if (!make_scratch(recover))
         return CLI_FAILED;
-    logger_set_level_of(0, LOGGER_ERROR - 1); /* what it would say is in the notes */
+    logger_set_level_of(0, LOGGER_ERROR - 1); /* the notes replace recovery's log messages */
     cli_progress_start(&recover->progress, &recover->cli);
     for (int i = 0; i < recover->cli.argc; i++)
         looked = look_at_directory(recover, recover->cli.argv[i]) && looked;

@@ -1,5 +1,5 @@
-/* penstock dump --verify: what one file alone cannot tell, and files only the daemon reads, as it reads them.
- */
+/* penstock dump --verify: checks that need more than one file, and text files parsed with the broker's own
+ * code. */
 #include "client/cli/offline/dump.h"
 
 #include "broker/log/files/checkpoint.h"
@@ -34,12 +34,12 @@ void verify_place(struct dump *dump, FILE *log, int64_t entry_position, int64_t 
         record_batch_read_header(header, sizeof header, &info) != PST_OK)
         dump_problem(dump, entry_position, "offset %lld: the segment has no batch at byte %lld",
                      (long long)offset, (long long)batch_position);
-    else if (info.base_offset > offset) /* an entry names the last offset of what was appended there */
+    else if (info.base_offset > offset) /* an entry holds the last offset of the append at that position */
         dump_problem(dump, entry_position, "offset %lld: the batch at byte %lld begins at offset %lld",
                      (long long)offset, (long long)batch_position, (long long)info.base_offset);
 }
 
-/* NULL: the daemon can read it, or does not know such a file. */
+/* Returns why the broker could not parse the file, or NULL if it can. */
 static const char *fault_of(const char *name, struct str text)
 {
     struct offset_checkpoint *checkpoint = NULL;
