@@ -100,7 +100,8 @@ static int read_operations(const struct acls *acls, const char *list, unsigned *
 
         if (operation == 0) {
             join_names(pst_acl_operation_name, PST_ACL_ALL, UINT32_MAX, names, sizeof names);
-            return cli_usage(&acls->cli, "'%.*s' is no operation; there are %s", STR_FORMAT(word), names);
+            return cli_usage(&acls->cli, "unknown operation '%.*s'; expected one of %s", STR_FORMAT(word),
+                             names);
         }
         *ret |= BIT(operation);
     }
@@ -122,7 +123,7 @@ static int read_resource(const struct acls *acls, const char *word, int *ret)
     if (*ret != 0)
         return CLI_OK;
     join_names(pst_acl_resource_name, PST_ACL_TOPIC, UINT32_MAX, names, sizeof names);
-    return cli_usage(&acls->cli, "'%s' is nothing that has permissions; there are %s", word, names);
+    return cli_usage(&acls->cli, "unknown resource type '%s'; expected one of %s", word, names);
 }
 
 /* Brokers compare addresses as strings, so the address is normalized to their format. */
@@ -138,8 +139,8 @@ static int read_host(const struct acls *acls, struct str host, struct acl_words 
     free(copy);
     if (address.ss_family == 0 && !str_equal_text(host, "*"))
         return cli_usage(&acls->cli,
-                         "--host %.*s: expected an address, as 10.0.0.1: names mean nothing here, and "
-                         "networks are managed with kafka-acls.sh of Kafka 4.4",
+                         "--host %.*s: expected an address such as 10.0.0.1, not a host name; for networks, "
+                         "use kafka-acls.sh of Kafka 4.4",
                          STR_FORMAT(host));
     if (address.ss_family == 0)
         snprintf(text, sizeof text, "*");
@@ -177,7 +178,7 @@ static int check_fit(const struct acls *acls, const struct acl_words *words)
     join_names(pst_acl_operation_name, PST_ACL_ALL, strange, wrong, sizeof wrong);
     join_names(pst_acl_operation_name, PST_ACL_ALL, sensible[words->resource] | BIT(PST_ACL_ALL), right,
                sizeof right);
-    return cli_usage(&acls->cli, "nobody is ever asked for %s on a %s, only for %s", wrong, resource, right);
+    return cli_usage(&acls->cli, "brokers never check for %s on a %s, only for %s", wrong, resource, right);
 }
 
 static int check_names(const struct acls *acls, bool whole, struct acl_words *words)
@@ -186,12 +187,13 @@ static int check_names(const struct acls *acls, bool whole, struct acl_words *wo
 
     if (words->resource == PST_ACL_CLUSTER) {
         if (words->name_count > 0 && strcmp(words->names[0], CLUSTER_NAME) != 0)
-            return cli_usage(&acls->cli, "there is one cluster, it needs no name");
+            return cli_usage(&acls->cli, "the cluster resource takes no name");
         words->names = cluster;
         words->name_count = 1;
     }
     if (whole && words->name_count == 0)
-        return cli_usage(&acls->cli, "which %s? '*' with the quotes means all", acls->cli.argv[3]);
+        return cli_usage(&acls->cli, "which %s? Give a name, or '*' (with the quotes) for all",
+                         acls->cli.argv[3]);
     for (int i = 0; i < words->name_count; i++) {
         const char *name = words->names[i], *star = strchr(name, '*');
 
@@ -201,8 +203,8 @@ static int check_names(const struct acls *acls, bool whole, struct acl_words *wo
             return cli_usage(&acls->cli, "with --prefix, '*' matches only names that start with a star; omit "
                                          "--prefix to match every name");
         if (words->resource == PST_ACL_TOPIC && star != NULL && strcmp(name, "*") != 0)
-            return cli_usage(&acls->cli, "%s: for all that begin so write --prefix %.*s", name,
-                             (int)(star - name), name);
+            return cli_usage(&acls->cli, "%s: names have no wildcards; to match a prefix, use --prefix %.*s",
+                             name, (int)(star - name), name);
     }
     return CLI_OK;
 }
@@ -309,7 +311,7 @@ void acls_complain(const struct acls *acls, const char *what, const struct pst_e
 {
     cli_complain_error(&acls->cli, what, error);
     if (error->code == KAFKA_SECURITY_DISABLED)
-        fputs("This broker asks nobody for permission. Its settings need super.users=User:NAME and\n"
+        fputs("This broker has no authorizer. To enable ACLs, set super.users=User:NAME and\n"
               "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n",
               stderr);
 }

@@ -197,7 +197,7 @@ static int tell_deletions(const struct acls *acls, const struct pst_acl_deletion
         }
     }
     if (code == CLI_OK && deleted == 0) {
-        cli_complain(&acls->cli, "there is no such entry; penstock acls list shows them");
+        cli_complain(&acls->cli, "there is no such ACL; penstock acls list shows the existing ones");
         code = CLI_FAILED;
     }
     return code;
@@ -278,7 +278,7 @@ static int show_acls(void *arg)
     size_t listed = 0;
 
     if (acls->topic != NULL && acls->group != NULL)
-        return cli_usage(&acls->cli, "-t TOPIC or -G GROUP, one of them");
+        return cli_usage(&acls->cli, "give either -t TOPIC or -G GROUP, not both");
     if (acls->topic != NULL || acls->group != NULL) {
         filter.resource = acls->topic != NULL ? PST_ACL_TOPIC : PST_ACL_GROUP;
         filter.pattern = PST_ACL_MATCH;
@@ -296,8 +296,8 @@ static int show_acls(void *arg)
             listed++;
         }
     if (listed == 0)
-        cli_remark(&acls->cli, "there is none: only super users are served, or everybody where the broker's "
-                               "allow.everyone.if.no.acl.found is true");
+        cli_remark(&acls->cli, "no ACLs found; without an ACL only super users have access, unless the "
+                               "broker sets allow.everyone.if.no.acl.found=true");
     pst_result_free(found);
     return CLI_OK;
 }

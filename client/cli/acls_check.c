@@ -109,8 +109,9 @@ static int judge_all(const struct acls *acls, const struct acl_words *words, con
             code = CLI_FAILED;
     }
     if (code != CLI_OK)
-        cli_remark(&acls->cli, "the broker's super.users may do everything all the same, and with "
-                               "allow.everyone.if.no.acl.found=true everybody what no entry is about");
+        cli_remark(&acls->cli,
+                   "the broker's super.users have access regardless, and allow.everyone.if.no.acl.found=true "
+                   "opens resources without ACLs to all users");
     acl_rules_free(rules);
     principal_unref(principal);
     return code;
@@ -127,7 +128,7 @@ int acls_check(void *arg)
 
     if (code == CLI_OK && (__builtin_popcount(words.operations) != 1 ||
                            words.operations == 1u << PST_ACL_ALL || words.host_count > 1))
-        code = cli_usage(&acls->cli, "one operation at a time, and one host");
+        code = cli_usage(&acls->cli, "check takes one operation and at most one host");
     if (code == CLI_OK && !cli_connect(&acls->cli))
         code = CLI_FAILED;
     if (code == CLI_OK &&

@@ -37,7 +37,7 @@ static const char usage[] =
     "  client.kcat            the same for kcat -F and librdkafka\n"
     "  client.json            the same for kafka-python\n"
     "\n"
-    "With --user, clients log in with a password instead, and ACLs decide what they may do.  The first user\n"
+    "With --user, clients authenticate with SASL/SCRAM instead, and ACLs control access.  The first user\n"
     "is a super user.  USER.properties, USER.kcat and USER.json hold its generated password.\n"
     "\n"
     "Later runs add certificates signed by the same CA.\n";
@@ -89,7 +89,7 @@ static bool take_hosts(void *arg, const char *hosts)
 
         free(text);
         if (!valid) {
-            cli_complain(&certs->cli, "--host %s: '%.*s' is neither a host's name nor an address", hosts,
+            cli_complain(&certs->cli, "--host %s: '%.*s' is neither a host name nor an IP address", hosts,
                          STR_FORMAT(host));
             return false;
         }
@@ -129,7 +129,7 @@ static const struct cli_flag flags[] = {
     {0, "broker", "NAME", CLI_CALL(take_broker_name), NULL, "create only this broker's files"},
     {0, "client", "NAME", CLI_CALL(take_client_name), NULL,
      "create only this client's files; NAME is its user name"},
-    {0, "user", "NAME", CLI_CALL(take_user_name), NULL, "require a login, and create this first user"},
+    {0, "user", "NAME", CLI_CALL(take_user_name), NULL, "require SASL, and create this first user"},
     {'d', "data", "DIRECTORY", CLI_TEXT(struct certs, data), NULL,
      "the broker's data directory, new or existing; the broker must be stopped for --user (default with "
      "--user: the existing log.dirs, else data, beside the certificates)"},
@@ -150,9 +150,9 @@ static bool has_place(const struct certs *certs, const char *name, const char *o
     if (name == NULL || certs->replace ||
         (!out_dir_has(&certs->dir, name, ".pem") && !out_dir_has(&certs->dir, name, ".properties")))
         return true;
-    cli_complain(&certs->cli, "%s/%s%s is there already: --replace makes it anew, %s NAME makes another one",
-                 certs->dir.path, name, out_dir_has(&certs->dir, name, ".pem") ? ".pem" : ".properties",
-                 option);
+    cli_complain(
+        &certs->cli, "%s/%s%s already exists; use --replace to replace it, or %s NAME to create another",
+        certs->dir.path, name, out_dir_has(&certs->dir, name, ".pem") ? ".pem" : ".properties", option);
     return false;
 }
 
@@ -184,7 +184,7 @@ static void write_login_settings(const struct certs *certs, struct buf *to)
 {
     buf_printf(
         to,
-        "# Users log in with a password (penstock users), and may do what they are allowed (penstock acls).\n"
+        "# Users authenticate with SCRAM (penstock users), and ACLs control their access (penstock acls).\n"
         "sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256\n"
         "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512\n"
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
@@ -213,9 +213,10 @@ static void write_broker_settings(const struct certs *certs, const char *name, s
         return;
     }
     buf_append_text(
-        to, "# Only clients with a certificate of this authority are served, as the users that they name.\n"
-            "ssl.client.auth=required\n"
-            "ssl.principal.mapping.rules=RULE:^CN=([^,]*)$/$1/,DEFAULT\n");
+        to,
+        "# With ssl.client.auth=required, clients need a certificate from this CA. Its CN is the user name.\n"
+        "ssl.client.auth=required\n"
+        "ssl.principal.mapping.rules=RULE:^CN=([^,]*)$/$1/,DEFAULT\n");
 }
 
 /* If `password` is NULL, the client authenticates with its certificate. */
@@ -416,7 +417,7 @@ static bool make_user(const struct certs *certs)
     if (made && certs->cli.json)
         cli_tell_done(&certs->cli, "created", "user", certs->user);
     else if (made && !certs->cli.quiet)
-        cli_printf(stdout, "created %s, the login of %s\n", path, certs->user);
+        cli_printf(stdout, "created %s, with the credentials of %s\n", path, certs->user);
     return made;
 }
 
@@ -533,16 +534,16 @@ static int run_certs(struct certs *certs)
     bool default_names = certs->broker == NULL && certs->client == NULL;
 
     if (certs->cli.argc != 1)
-        return cli_usage(&certs->cli, "name the directory that the certificates are for");
+        return cli_usage(&certs->cli, "expected one directory for the certificates");
     if (certs->user != NULL && certs->client != NULL)
-        return cli_usage(&certs->cli, "--user logs in with a password, --client with a certificate: which?");
+        return cli_usage(&certs->cli, "give either --user (password) or --client (certificate), not both");
     if (default_names) {
         certs->broker = "broker";
         certs->client = certs->user == NULL ? "client" : NULL;
     }
     if (certs->broker != NULL && ((certs->client != NULL && strcmp(certs->broker, certs->client) == 0) ||
                                   (certs->user != NULL && strcmp(certs->broker, certs->user) == 0)))
-        return cli_usage(&certs->cli, "broker and client need two names");
+        return cli_usage(&certs->cli, "the broker and the client need different names");
     if (!out_dir_open(&certs->dir, &certs->cli, certs->cli.argv[0], certs->replace) ||
         !has_place(certs, certs->broker, "--broker") || !has_place(certs, certs->client, "--client") ||
         !has_place(certs, certs->user, "--user") || !adopt_old_settings(certs) || !find_data(certs))

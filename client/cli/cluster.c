@@ -43,7 +43,7 @@ static int ping(void *arg)
         json_put_fixed(json, "round_trip_ms", (double)versions->round_trip_us / 1000, 3);
         json_line_end(stdout);
     } else if (!cli->quiet) {
-        cli_printf(stdout, "%s answered after %.3f ms\n", versions->address,
+        cli_printf(stdout, "%s responded in %.3f ms\n", versions->address,
                    (double)versions->round_trip_us / 1000);
     }
     pst_result_free(versions);

@@ -98,7 +98,7 @@ static bool knows_node(const struct configs *configs)
         found |= cluster->brokers[i].id == node;
     pst_result_free(cluster);
     if (!found)
-        cli_complain(&configs->cli, "there is no broker %s; penstock cluster describe shows them",
+        cli_complain(&configs->cli, "there is no broker %s; penstock cluster describe lists the brokers",
                      configs->node);
     return found;
 }
@@ -114,7 +114,7 @@ static struct pst_resource resource_of(const struct configs *configs)
 static int find_resource(struct configs *configs)
 {
     if ((configs->topic == NULL) == (configs->node == NULL))
-        return cli_usage(&configs->cli, "whose? Give -t TOPIC or -n BROKER");
+        return cli_usage(&configs->cli, "give either -t TOPIC or -n BROKER");
     return cli_connect(&configs->cli) &&
                    (configs->node == NULL || is_cluster_default(configs) || knows_node(configs))
                ? CLI_OK
@@ -138,7 +138,7 @@ static int configs_describe(void *arg)
     }
     if (found->count == 0 || found->resources[0].code != 0) {
         cli_complain(&configs->cli, "%s: %s", resource_label(configs),
-                     found->count == 0 ? "no answer" : found->resources[0].text);
+                     found->count == 0 ? "no response" : found->resources[0].text);
         code = CLI_FAILED;
     }
     for (size_t i = 0; code == CLI_OK && i < found->resources[0].value_count; i++) {
@@ -152,7 +152,7 @@ static int configs_describe(void *arg)
     }
     if (code == CLI_OK && shown == 0)
         cli_remark(&configs->cli, configs->cli.argc > 1 ? "there is no such setting; -a shows all"
-                                                        : "everything has its default; -a shows all");
+                                                        : "all settings have their defaults; -a shows them");
     pst_result_free(found);
     return code;
 }

@@ -21,10 +21,10 @@ static const char usage[] = "usage: penstock consume TOPIC [OPTION]...\n"
                             "it joins a consumer group and continues from the group's committed offsets.\n";
 
 static const char examples[] =
-    "  penstock consume orders -o beginning -e             # everything there is\n"
+    "  penstock consume orders -o beginning -e             # all existing records\n"
     "  penstock consume orders -o -10 -e                   # the last ten of each partition\n"
     "  penstock consume orders -f '%p %o %k=%s\\n'\n"
-    "  penstock consume -G billing -o beginning orders payments   # each record once among all of billing\n";
+    "  penstock consume -G billing -o beginning orders payments   # shared among the group's members\n";
 
 static volatile sig_atomic_t interrupted;
 
@@ -101,15 +101,16 @@ static void tell_gap(const struct consume *consume, const struct part *part, int
     if (consume->cli.quiet || part->next < 0 || offset == part->next)
         return;
     if (offset < part->next)
-        cli_complain(&consume->cli,
-                     "%s %d: the log ends below offset %lld, it was cut or made anew; going on at %lld",
-                     part->topic, part->partition, (long long)part->next, (long long)offset);
+        cli_complain(
+            &consume->cli,
+            "%s %d: the log ends below offset %lld, so it was truncated or recreated; continuing at %lld",
+            part->topic, part->partition, (long long)part->next, (long long)offset);
     else if (pst_consumer_bounds(consume->consumer, part->topic, part->partition, &low, NULL, NULL, NULL) ==
                  0 &&
              low > part->next) /* otherwise compaction or a transaction marker caused the gap */
-        cli_complain(&consume->cli, "%s %d: offsets %lld to %lld are left out, the log begins at %lld now",
-                     part->topic, part->partition, (long long)part->next, (long long)offset - 1,
-                     (long long)low);
+        cli_complain(
+            &consume->cli, "%s %d: offsets %lld to %lld were skipped, because the log now starts at %lld",
+            part->topic, part->partition, (long long)part->next, (long long)offset - 1, (long long)low);
 }
 
 /* An open transaction holds back all later records, so the partition may look shorter than it is. */
@@ -239,10 +240,9 @@ static int prepare_consume(struct consume *consume)
     if (consume->group != NULL)
         code = consume_configure_group(consume);
     else if (consume->topic == NULL)
-        return cli_usage(&consume->cli, "which topic?");
+        return cli_usage(&consume->cli, "no topic given");
     else if (consume->cli.argc > 0)
-        return cli_usage(&consume->cli, "%s: several topics only as a group's member, with -G GROUP",
-                         consume->cli.argv[0]);
+        return cli_usage(&consume->cli, "%s: reading several topics requires -G GROUP", consume->cli.argv[0]);
     else
         code = consume_read_start(consume);
     consume->names = &consume->topic;

@@ -22,7 +22,7 @@ static void rebalanced(struct pst_consumer *consumer, enum pst_rebalance event,
     struct consume *consume = arg;
 
     (void)consumer;
-    tell_rebalance(consume, event == PST_REBALANCE_ASSIGNED ? "assigned" : "gave up", partitions, count);
+    tell_rebalance(consume, event == PST_REBALANCE_ASSIGNED ? "assigned" : "revoked", partitions, count);
     for (size_t i = 0; i < count; i++) {
         struct part *part = consume_find_part(consume, partitions[i].topic, partitions[i].partition);
 
@@ -39,12 +39,14 @@ int consume_configure_group(struct consume *consume)
     bool from_beginning = strcmp(start, "beginning") == 0 || strcmp(start, "earliest") == 0;
 
     if (consume->partition >= 0 || consume->stop_ms >= 0)
-        return cli_usage(&consume->cli, "with -G the group chooses partitions and offsets");
+        return cli_usage(
+            &consume->cli,
+            "-p and -o e@WHEN cannot be used with -G, because the group chooses partitions and offsets");
     if (!from_beginning && strcmp(start, "end") != 0 && strcmp(start, "latest") != 0 &&
         strcmp(start, "stored") != 0)
         return cli_usage(&consume->cli, "with -G, -o is beginning or end, not %s", start);
     if (consume->topic == NULL && consume->cli.argc == 0)
-        return cli_usage(&consume->cli, "no topic named");
+        return cli_usage(&consume->cli, "no topic given");
     if (consume->start != NULL &&
         !cli_set(&consume->cli, "auto.offset.reset", from_beginning ? "earliest" : "latest"))
         return CLI_FAILED;
@@ -62,7 +64,8 @@ bool consume_subscribe(struct consume *consume)
         topics[count++] = (char *)(uintptr_t)consume->topic;
     for (size_t i = 0; count > 1 && i < count; i++)
         if (topics[i][0] == '^') {
-            cli_complain(&consume->cli, "%s: a pattern stands alone; ^(orders|stock.*)$ is one for several",
+            cli_complain(&consume->cli,
+                         "%s: a pattern must be the only topic; combine several as in ^(orders|stock.*)$",
                          topics[i]);
             return false;
         }

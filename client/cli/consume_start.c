@@ -62,7 +62,7 @@ static struct pst_offset_query *find_consume_offsets(struct consume *consume, in
     for (size_t i = 0; found && i < consume->assigned_count; i++) {
         found = queries[i].outcome.code == 0;
         if (!found)
-            error = (struct pst_error){queries[i].outcome.code, "the broker knows no offset for this time"};
+            error = (struct pst_error){queries[i].outcome.code, "the broker has no offset for this time"};
     }
     if (found)
         return queries;

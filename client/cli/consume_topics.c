@@ -86,7 +86,7 @@ bool consume_watch_topics(struct consume *consume, bool silent)
             continue;
         missing++;
         if (!consume->missing_told && (!consume->cli.quiet || consume->exit_at_end))
-            cli_complain(&consume->cli, "the topic %s has gone%s", consume->names[i],
+            cli_complain(&consume->cli, "the topic %s was deleted%s", consume->names[i],
                          consume->exit_at_end ? "" : "; waiting for a new one");
     }
     pst_result_free(found);

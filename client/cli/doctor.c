@@ -123,7 +123,7 @@ static bool find_port(struct doctor *doctor, const char *step, const char *host,
     if (code != 0) {
         tell_step(doctor, false, step == NULL ? "name" : step, "%s: %s: %s", host, gai_strerror(code),
                   advice != NULL ? advice
-                                 : "is it spelt right? Other names of the host, or its address, may do");
+                                 : "check the spelling, or try another name of the host or its IP address");
         return false;
     }
     for (struct addrinfo *at = doctor->found; at != NULL && doctor->open == NULL; at = at->ai_next) {
@@ -141,11 +141,11 @@ static bool find_port(struct doctor *doctor, const char *step, const char *host,
         tell_step(doctor, true, "name", "%s is %s", host, address);
     if (doctor->open != NULL) {
         if (step == NULL)
-            tell_step(doctor, true, "port", "somebody listens at %s port %u", address, port);
+            tell_step(doctor, true, "port", "%s port %u accepts connections", address, port);
         return true;
     }
     if (advice == NULL)
-        advice = error == ECONNREFUSED ? "is the broker running, and is this the port of its listeners?"
+        advice = error == ECONNREFUSED ? "is the broker running, and is this port in its listeners setting?"
                                        : "is it the right address, and does a firewall let it through?";
     tell_step(doctor, false, step == NULL ? "port" : step, "%s port %u: %s: %s", host, port, strerror(error),
               advice);
@@ -191,26 +191,26 @@ static bool check_protocol(struct doctor *doctor)
     }
     if (!port.speaks) {
         tell_step(doctor, false, "protocol",
-                  "whoever listens there answers no client of Kafka's, encrypted or not: is it another "
-                  "program's port?");
+                  "the port does not respond to Kafka requests, with or without TLS; does it belong to "
+                  "another program?");
         return false;
     }
     login = port.login == PORT_LOGIN_UNKNOWN ? wants_login(doctor) : port.login == PORT_WITH_LOGIN;
     theirs = protocol_name(encrypted, login);
     if (strcmp(theirs, ours) != 0) {
         tell_step(doctor, false, "protocol",
-                  "this port is %s, with%s login: set security.protocol=%s, not %s%s%s",
+                  "this port is %s, with%s SASL: set security.protocol=%s, not %s%s%s",
                   encrypted ? "encrypted" : "not encrypted", login ? "" : "out", theirs, ours,
                   port.mechanisms[0] != '\0' ? ", and sasl.mechanism to one of " : "", port.mechanisms);
         return false;
     }
     if (port.login == PORT_WITH_LOGIN && !port.takes_mechanism) {
         tell_step(doctor, false, "protocol",
-                  "the broker offers no login by sasl.mechanism=%s: set it to one of %s", mechanism,
+                  "the broker does not offer sasl.mechanism=%s: set it to one of %s", mechanism,
                   port.mechanisms);
         return false;
     }
-    tell_step(doctor, true, "protocol", "%s, as the port has it%s%s", ours, login ? ", and " : "",
+    tell_step(doctor, true, "protocol", "the port also uses %s%s%s", ours, login ? ", and " : "",
               login ? mechanism : "");
     return true;
 }
@@ -223,10 +223,11 @@ static const char *certificate_advice(const char *reason)
     static const char *const advice[][2] = {
         {"you connected to", ": use a name that is in the certificate, or give the broker one for this name "
                              "(penstock certs DIRECTORY --host NAME --replace)"},
-        {"our certificate has expired", ": penstock certs DIRECTORY --client NAME --replace makes a new one"},
+        {"our certificate has expired",
+         ": penstock certs DIRECTORY --client NAME --replace creates a new one"},
         {"has expired", ": the broker needs a new one (penstock certs DIRECTORY --replace)"},
-        {"not in the trust store", ": set it to the file of that authority (ca.pem of penstock certs)"},
-        {"wants a certificate", ": penstock certs DIRECTORY --client NAME makes one"},
+        {"not in the trust store", ": set it to that CA's certificate (ca.pem from penstock certs)"},
+        {"wants a certificate", ": penstock certs DIRECTORY --client NAME creates one"},
     };
 
     for (size_t i = 0; i < sizeof advice / sizeof advice[0]; i++)
@@ -248,7 +249,7 @@ static bool greet(struct doctor *doctor)
         return false;
     }
     if (encrypts(doctor) && (code == 0 || code == PST_ERR_AUTHENTICATION))
-        tell_step(doctor, true, "certificate", "it is the broker's, as far as ssl.* asks for that");
+        tell_step(doctor, true, "certificate", "it passes the checks that the ssl.* settings require");
     if (code == PST_ERR_AUTHENTICATION) {
         tell_step(doctor, false, "login", "%s", error.text);
         return false;
@@ -258,8 +259,8 @@ static bool greet(struct doctor *doctor)
         return false;
     }
     if (wants_login(doctor))
-        tell_step(doctor, true, "login", "the broker knows %s", user[0] != '\0' ? user : "this user");
-    tell_step(doctor, true, "versions", "%zu kinds of requests, an answer takes %.1f ms", versions->count,
+        tell_step(doctor, true, "login", "authenticated as %s", user[0] != '\0' ? user : "this user");
+    tell_step(doctor, true, "versions", "%zu APIs, round trip %.1f ms", versions->count,
               (double)versions->round_trip_us / 1000);
     pst_result_free(versions);
     return true;
@@ -267,15 +268,14 @@ static bool greet(struct doctor *doctor)
 
 static void try_advertised(struct doctor *doctor, const struct pst_broker_info *broker)
 {
-    static const char advice[] =
-        "the broker sends its clients there, so its advertised.listeners must name an "
-        "address that they can reach";
+    static const char advice[] = "clients connect to this address, so the broker's advertised.listeners must "
+                                 "name one that they can reach";
 
     if (!find_port(doctor, "advertised", broker->host, (unsigned)broker->port, advice))
         return;
     if (is_here(doctor->open) && !doctor->is_near)
         tell_step(doctor, false, "advertised",
-                  "broker %d sends its clients to %s, which is here and not there: %s", broker->id,
+                  "broker %d advertises %s, which resolves to the client's own machine: %s", broker->id,
                   broker->host, advice);
     else
         tell_step(doctor, true, "advertised", "broker %d is at %s port %d", broker->id, broker->host,
@@ -306,8 +306,7 @@ static bool check_all_advertised(struct doctor *doctor)
         try_advertised(doctor, &cluster->brokers[i]);
     if (cluster->broker_count == 0)
         tell_step(doctor, false, "advertised",
-                  "the broker names no address to clients of this port: its "
-                  "advertised.listeners leaves out this listener");
+                  "the broker advertises no address for this listener: add it to advertised.listeners");
     if (!doctor->failed)
         cluster_check_disks(&doctor->cli, cluster, &(struct health_report){0}, tell_disk, doctor);
     pst_result_free(cluster);
@@ -338,12 +337,12 @@ static void tell_topic(struct doctor *doctor, const struct pst_topic_info *topic
     if (topic->code == KAFKA_TOPIC_AUTHORIZATION_FAILED)
         tell_step(
             doctor, false, "permission",
-            "topic %s: there is none, or this user may not see it: penstock acls allow %s read topic %s",
+            "topic %s does not exist, or this user may not see it: penstock acls allow %s read topic %s",
             topic->name, user[0] != '\0' ? user : "USER", topic->name);
     else if (topic->code != 0)
         tell_step(doctor, false, "permission", "topic %s: %s", topic->name, pst_err_text(topic->code));
     else
-        tell_step(doctor, true, "permission", "topic %s can be seen", topic->name);
+        tell_step(doctor, true, "permission", "topic %s is visible", topic->name);
 }
 
 static void check_permissions(struct doctor *doctor)
@@ -361,14 +360,14 @@ static void check_permissions(struct doctor *doctor)
     for (size_t i = 0; i < topics->count && doctor->cli.argc > 0; i++)
         tell_topic(doctor, &topics->topics[i]);
     if (doctor->cli.argc == 0 && topics->count > 0)
-        tell_step(doctor, true, "permission", "topics that can be seen: %zu", topics->count);
+        tell_step(doctor, true, "permission", "visible topics: %zu", topics->count);
     else if (doctor->cli.argc == 0 && may_see_anything(doctor))
         tell_step(doctor, true, "permission", "there is no topic yet: penstock topics create NAME");
     else if (doctor->cli.argc == 0)
-        tell_step(
-            doctor, false, "permission",
-            "this user may see no topic: a super user allows it by penstock acls allow %s read topic NAME",
-            user[0] != '\0' ? user : "USER");
+        tell_step(doctor, false, "permission",
+                  "this user may not see any topic; a super user can grant access with: penstock acls allow "
+                  "%s read topic NAME",
+                  user[0] != '\0' ? user : "USER");
     pst_result_free(topics);
 }
 

@@ -213,7 +213,7 @@ static bool count_directory(struct du *du, const char *path)
     if (listing == NULL)
         cli_complain(&du->cli, "%s: %s", path, strerror(errno));
     else if (partitions == 0)
-        cli_complain(&du->cli, "%s: no partition in it; expected a data directory (log.dirs)", path);
+        cli_complain(&du->cli, "%s has no partitions; expected a data directory (log.dirs)", path);
     if (listing != NULL)
         closedir(listing);
     return whole && partitions > 0;
@@ -274,9 +274,9 @@ static int run_du(struct du *du)
     bool whole = true;
 
     if (du->directory_count > 0 && du->cli.broker_named)
-        return cli_usage(&du->cli, "-d looks at files, -b asks a broker: which?");
+        return cli_usage(&du->cli, "give either -d (measure files) or -b (query a broker), not both");
     if (du->by_directory && (du->directory_count > 0 || du->by_partition || du->cli.argc > 0))
-        return cli_usage(&du->cli, "-l shows whole directories: no -d, -p or TOPIC goes with it");
+        return cli_usage(&du->cli, "-l shows whole directories and cannot be combined with -d, -p or TOPIC");
     if (du->by_directory)
         return du_show_dirs(&du->cli, du->whole_bytes);
     du->index = hashmap_new();
@@ -296,7 +296,7 @@ static int run_du(struct du *du)
     }
     for (int i = 0; i < du->cli.argc && !du->by_partition; i++)
         if (hashmap_get(du->index, str_of(du->cli.argv[i])) == NULL) {
-            cli_complain(&du->cli, "%s: no such topic there", du->cli.argv[i]);
+            cli_complain(&du->cli, "%s: no such topic", du->cli.argv[i]);
             whole = false;
         }
     if (!du->cli.json && !du->cli.quiet && du->count > 1)

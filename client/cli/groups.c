@@ -117,7 +117,7 @@ static bool take_group_topic(void *arg, const char *value)
     struct groups *groups = arg;
 
     if (groups->topic_count == GROUP_TOPICS_MAX) {
-        cli_complain(&groups->cli, "-t can be given %d times", GROUP_TOPICS_MAX);
+        cli_complain(&groups->cli, "-t can be given at most %d times", GROUP_TOPICS_MAX);
         return false;
     }
     groups->topics[groups->topic_count++] = value;

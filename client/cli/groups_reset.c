@@ -216,7 +216,7 @@ static bool read_rows(struct plan_of_rows *plan, const struct groups *groups)
         break;
     }
     if (result == LINES_END && plan->rows.count == 0) {
-        cli_complain(&groups->cli, "%s: empty", groups->reset_file);
+        cli_complain(&groups->cli, "%s: the file has no offsets", groups->reset_file);
         result = LINES_FAILED;
     }
     if (lines.file != NULL && !is_input)
@@ -309,9 +309,10 @@ int groups_reset(void *arg)
     bool done;
 
     if (!groups->has_reset)
-        return cli_usage(&groups->cli, "where to? --to-earliest, --to-latest, --to-datetime, ...");
+        return cli_usage(&groups->cli,
+                         "give the new position: --to-earliest, --to-latest, --to-datetime, ...");
     if (groups->reset_file == NULL && groups->topic_count == 0 && !groups->all_topics)
-        return cli_usage(&groups->cli, "which partitions? -t TOPIC or --all-topics");
+        return cli_usage(&groups->cli, "select partitions with -t TOPIC or --all-topics");
     done = cli_connect(&groups->cli) && is_idle(groups, group) &&
            (groups->reset_file != NULL ? read_rows(&plan, groups) : choose_rows(&plan, groups, group)) &&
            group_rows_measure(&plan.rows, groups);
@@ -319,7 +320,7 @@ int groups_reset(void *arg)
     if (done && !groups->cli.quiet)
         print_plan(&plan, groups, group);
     if (done && !groups->execute && !groups->cli.quiet && !groups->export_csv && !groups->cli.json)
-        puts("Nothing was changed: --execute does it.");
+        puts("Nothing was changed; add --execute to apply these offsets.");
     free_plan(&plan);
     return done ? CLI_OK : CLI_FAILED;
 }
@@ -336,7 +337,7 @@ int groups_delete_offsets(void *arg)
     bool done;
 
     if (groups->topic_count == 0)
-        return cli_usage(&groups->cli, "which partitions? -t TOPIC");
+        return cli_usage(&groups->cli, "select partitions with -t TOPIC");
     done = cli_connect(&groups->cli) && choose_rows(&plan, groups, group);
     if (done) {
         removals = calloc(plan.rows.count + 1, sizeof *removals);

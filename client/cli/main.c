@@ -7,7 +7,7 @@
 
 const struct cli_command cli_commands[] = {
     {"produce", "send lines or files as records", cli_produce},
-    {"consume", "print records, alone or in a consumer group", cli_consume},
+    {"consume", "print records, optionally in a consumer group", cli_consume},
     {"topics", "list, describe, create, delete topics; add partitions", cli_topics},
     {"groups", "list, describe, reset and delete consumer groups", cli_groups},
     {"configs", "describe and change settings of topics and brokers", cli_configs},

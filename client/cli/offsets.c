@@ -157,7 +157,7 @@ static int show(struct offsets *offsets)
     int code = CLI_OK;
 
     if (offsets->cli.argc == 0)
-        return cli_usage(&offsets->cli, "no topic named");
+        return cli_usage(&offsets->cli, "no topic given");
     if (offsets->time != NULL && !read_time(offsets, &timestamp_ms))
         return CLI_USAGE;
     if (!cli_connect(&offsets->cli))

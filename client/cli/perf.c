@@ -443,7 +443,7 @@ static int perf_latency(void *arg)
     perf->started_us = cli_now_us();
     perf->mark = (uint64_t)perf->started_us ^ (uint64_t)time(NULL) << 32;
     if (pthread_create(&receiver, NULL, receive_stamps, perf) != 0) {
-        cli_complain(&perf->cli, "no thread for the consumer");
+        cli_complain(&perf->cli, "cannot start the consumer thread");
         return CLI_FAILED;
     }
     sent = run_producer(perf, only_failures);
@@ -455,8 +455,8 @@ static int perf_latency(void *arg)
     if (!sent)
         return CLI_FAILED;
     if (!interrupted && perf->records + perf->failed < (uint64_t)perf->count) {
-        cli_complain(&perf->cli, "%lld records sent, %llu came back", (long long)perf->count,
-                     (unsigned long long)perf->records);
+        cli_complain(&perf->cli, "%lld records were sent, but only %llu were received",
+                     (long long)perf->count, (unsigned long long)perf->records);
         return CLI_FAILED;
     }
     return report(perf, "latency");

@@ -39,7 +39,7 @@ static const char examples[] =
     "  penstock produce -t photos picture.jpg             # a file is a record\n"
     "  penstock produce -t stock -X transactional.id=import < stock.txt   # all lines or none\n"
     "  penstock consume orders -o beginning -e -J > backup\n"
-    "  penstock produce -J < backup                       # everything is there a second time\n";
+    "  penstock produce -J < backup                       # appends every record again\n";
 
 static volatile sig_atomic_t interrupted; /* the signal's number */
 
@@ -166,7 +166,7 @@ static bool send_record(struct produce *produce, const struct pst_record *record
         cli_complain_error(&produce->cli, "record refused", &error);
         advise_on_permission(error.code, record->topic);
         if (error.code == PST_ERR_UNKNOWN_PARTITION && produce->cli.json && !produce->partition_chosen)
-            fputs("With -p any its key chooses one that is there.\n", stderr);
+            fputs("With -p any, the record's key chooses an existing partition.\n", stderr);
         return false;
     }
     produce->sent++;
@@ -205,9 +205,8 @@ static bool send_line(struct produce *produce, const struct lines *lines, struct
                           str_of_bytes(found + delimiter.length,
                                        line.length - (size_t)(found - line.at) - delimiter.length));
     if (!produce->keyless_told && !produce->cli.quiet) /* warn only once, because there may be millions */
-        cli_complain(&produce->cli,
-                     "%s, line %llu: no key delimiter in it; such lines are sent without a key", lines->name,
-                     (unsigned long long)lines->number);
+        cli_complain(&produce->cli, "%s, line %llu: no key delimiter; such lines are sent without a key",
+                     lines->name, (unsigned long long)lines->number);
     produce->keyless_told = true;
     return send_parts(produce, str_null(), line);
 }
@@ -228,7 +227,7 @@ static bool send_json(struct produce *produce, const struct lines *lines, char *
     if (produce->partition_chosen)
         record->partition = (int32_t)produce->partition;
     if (record->topic == NULL) {
-        cli_complain(&produce->cli, "%s, line %llu: no topic in it; give -t TOPIC", lines->name,
+        cli_complain(&produce->cli, "%s, line %llu: the record has no topic; give -t TOPIC", lines->name,
                      (unsigned long long)lines->number);
         return false;
     }
@@ -335,7 +334,7 @@ static bool end_produce_transaction(struct produce *produce, bool commit)
     if (commit)
         cli_complain_error(&produce->cli, "commit", &error);
     if (pst_transaction_abort(produce->producer, CLI_TIMEOUT_MS, NULL) == 0)
-        cli_complain(&produce->cli, "the transaction was aborted: none of its records counts");
+        cli_complain(&produce->cli, "the transaction was aborted, so none of its records was committed");
     return false;
 }
 
@@ -345,10 +344,10 @@ static int check_options(const struct produce *produce)
     if (produce->cli.json &&
         (produce->key != NULL || produce->key_delimiter.at != NULL || produce->null_empty ||
          produce->delimiter.at != NULL || produce->header_count > 0))
-        return cli_usage(&produce->cli,
-                         "with -J every line says its key, value and headers: no -k, -K, -D, -H, -Z");
+        return cli_usage(&produce->cli, "-k, -K, -D, -H and -Z cannot be used with -J, where each line has "
+                                        "its own key, value and headers");
     if (produce->topic == NULL && !produce->cli.json)
-        return cli_usage(&produce->cli, "where to?  Give -t TOPIC");
+        return cli_usage(&produce->cli, "no topic: give -t TOPIC");
     return CLI_OK;
 }
 

@@ -204,7 +204,7 @@ static bool find_own_quotas(const struct quotas *quotas, struct pst_quota_change
             changes[(*count)++] = (struct pst_quota_change){.key = entry->quotas[k].key, .remove = true};
     }
     if (*count == 0)
-        cli_complain(&quotas->cli, "there is no such quota; penstock quotas list shows them");
+        cli_complain(&quotas->cli, "there is no such quota; penstock quotas list shows the existing ones");
     return *count > 0;
 }
 
@@ -220,9 +220,9 @@ static int alter_quotas(struct quotas *quotas, bool remove)
     int code = CLI_OK;
 
     if (quotas->entity.user == NULL && quotas->entity.client_id == NULL && quotas->entity.ip == NULL)
-        code = cli_usage(&quotas->cli, "whose? Give -u USER, -c CLIENT or -i ADDRESS");
+        code = cli_usage(&quotas->cli, "give -u USER, -c CLIENT or -i ADDRESS");
     else if (quotas->entity.ip != NULL && (quotas->entity.user != NULL || quotas->entity.client_id != NULL))
-        code = cli_usage(&quotas->cli, "an address has quotas of its own: -i stands alone");
+        code = cli_usage(&quotas->cli, "-i cannot be combined with -u or -c");
     else if (changes == NULL || !read_quota_changes(quotas, remove, changes))
         code = CLI_USAGE;
     else if (!cli_connect(&quotas->cli) || (count == 0 && !find_own_quotas(quotas, changes, &count, &own)))
@@ -284,7 +284,7 @@ static int list_quotas(void *arg)
     for (size_t i = 0; i < found->count; i++)
         (quotas->cli.json ? print_quotas_json : print_quotas)(&found->entries[i]);
     if (found->count == 0)
-        cli_remark(&quotas->cli, "there is none");
+        cli_remark(&quotas->cli, "no quotas found");
     pst_result_free(found);
     return CLI_OK;
 }

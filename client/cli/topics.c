@@ -78,7 +78,7 @@ static int topics_list(void *arg)
         return CLI_FAILED;
     }
     if (found->count == 0)
-        cli_remark(&topics->cli, "there are no topics; penstock topics create NAME makes one");
+        cli_remark(&topics->cli, "there are no topics; create one with penstock topics create NAME");
     for (size_t i = 0; i < found->count; i++) {
         const struct pst_topic_info *topic = &found->topics[i];
 

@@ -74,15 +74,15 @@ static const struct cli_flag flags[] = {
 static bool is_user_name(const struct cli *cli, const char *name)
 {
     if (strncmp(name, "User:", 5) == 0)
-        cli_usage(cli, "%s: here it is %s alone; User: stands before it in permissions", name, name + 5);
+        cli_usage(cli, "%s: give %s alone; the prefix User: is only for ACLs", name, name + 5);
     else if (name[0] == '\0' || strcmp(name, "*") == 0 || strlen(name) > SCRAM_USER_BYTES_MAX)
-        cli_usage(cli, "'%.100s' is no name for a user", name);
+        cli_usage(cli, "'%.100s' is not a valid user name", name);
     else
         for (const char *at = name;; at++) {
             if (*at == '\0')
                 return true;
             if (*at < ' ' || *at > '~') { /* also catches bytes that are negative in a signed char */
-                cli_usage(cli, "'%s': SCRAM has names of ASCII characters only", name);
+                cli_usage(cli, "'%s': SCRAM user names must be printable ASCII", name);
                 return false;
             }
         }
@@ -96,7 +96,7 @@ static bool is_meant(const struct users *users, int mechanism)
 
 static void complain_missing(const struct users *users, const char *name)
 {
-    cli_complain(&users->cli, "%s: there is no such user; penstock users list shows them", name);
+    cli_complain(&users->cli, "%s: there is no such user; penstock users list shows the existing ones", name);
 }
 
 /* ---- through a broker ---- */
@@ -309,8 +309,9 @@ static int delete_users(void *arg)
             done = false;
         }
         if (done && users->data == NULL && cli_logs_in_as(&users->cli, name))
-            done = cli_confirm(&users->cli, "You are logged in as this user. If it is the only super user, "
-                                            "only --data on the stopped broker restores access. Delete it?");
+            done =
+                cli_confirm(&users->cli, "You are authenticated as this user. If it is the only super user, "
+                                         "only --data on the stopped broker restores access. Delete it?");
         done = done && (users->data != NULL || alter_user(users, name, NULL, there));
         if (done)
             cli_tell_done(&users->cli, "deleted", "user", name);
@@ -377,7 +378,7 @@ static int list_users(void *arg)
         code = CLI_FAILED;
     }
     if (found->count == 0)
-        cli_remark(&users->cli, "nobody yet; penstock users add USER makes one");
+        cli_remark(&users->cli, "there are no users; create one with penstock users add USER");
     pst_result_free(found);
     return code;
 }

@@ -46,20 +46,20 @@ static const char *advice_for(pst_err_t code)
     switch (code) {
     case KAFKA_UNKNOWN_TOPIC_OR_PARTITION:
     case PST_ERR_UNKNOWN_PARTITION:
-        return "penstock topics describe shows what there is.\n";
+        return "penstock topics describe lists the topics and partitions.\n";
     case KAFKA_TOPIC_ALREADY_EXISTS:
-        return "With --if-not-exists that is no failure.\n";
+        return "Use --if-not-exists to ignore this error.\n";
     case KAFKA_GROUP_ID_NOT_FOUND:
-        return "penstock groups list shows what there is.\n";
+        return "penstock groups list shows the existing groups.\n";
     case KAFKA_NON_EMPTY_GROUP:
     case KAFKA_UNKNOWN_MEMBER_ID:
     case KAFKA_GROUP_SUBSCRIBED_TO_TOPIC:
-        return "Its members have to stop first; penstock groups members GROUP shows them.\n";
+        return "Stop the group's members first; penstock groups members GROUP shows them.\n";
     case PST_ERR_MESSAGE_TOO_LARGE:
-        return "-X max.request.size=BYTES -X buffer.memory=BYTES let more through.\n";
+        return "Raise the limits with -X max.request.size=BYTES -X buffer.memory=BYTES.\n";
     case KAFKA_MESSAGE_TOO_LARGE:
     case KAFKA_RECORD_LIST_TOO_LARGE:
-        return "The topic's max.message.bytes says how much it takes: penstock configs set -t TOPIC "
+        return "Raise the topic's limit with: penstock configs set -t TOPIC "
                "max.message.bytes=BYTES\n";
     default:
         return "";

@@ -99,7 +99,7 @@ static const struct cli_flag *find_flag(const struct cli_flag *options, size_t c
 static int take_common(struct cli *cli, const struct cli_flag *flag, const char *value)
 {
     if (!accepts_common(cli->syntax, flag->letter))
-        return cli_usage(cli, "-%c has no meaning here", flag->letter);
+        return cli_usage(cli, "-%c does not apply to this command", flag->letter);
     if (!cli_flag_apply(cli, flag, value, cli))
         return CLI_USAGE;
     return cli->help ? CLI_HELP : CLI_OK;
@@ -313,10 +313,10 @@ int cli_run_verb(struct cli *cli, void *arg)
         return unknown_verb(cli);
     for (size_t i = 0; i < syntax->flag_count; i++)
         if ((cli->given >> i & 1) != 0 && !has_verb(syntax->flags[i].verbs, verb->name))
-            return cli_usage(cli, "--%s has no meaning for %s, only for %s", syntax->flags[i].name,
-                             verb->name, syntax->flags[i].verbs);
+            return cli_usage(cli, "--%s does not apply to %s, only to %s", syntax->flags[i].name, verb->name,
+                             syntax->flags[i].verbs);
     if (!word_count_fits(verb->words, cli->argc - 1))
-        return cli_usage(cli, "expected: %s%s%s", verb->name, verb->words[0] == '\0' ? " alone" : " ",
-                         verb->words);
+        return cli_usage(cli, "expected: %s%s%s", verb->name,
+                         verb->words[0] == '\0' ? " without arguments" : " ", verb->words);
     return verb->run(arg);
 }

@@ -181,7 +181,7 @@ bool cli_load_settings(struct cli *cli, const char *path)
         return false;
     }
     if (length >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0)) {
-        cli_complain(cli, "-F %s: this is UTF-16: save it as UTF-8", path);
+        cli_complain(cli, "-F %s: the file is UTF-16; save it as UTF-8", path);
         loading.failed = true;
     } else {
         status = properties_each(str_of_bytes(text, length), load_client_setting, &loading);

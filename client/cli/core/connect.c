@@ -56,7 +56,7 @@ static void *watch(void *arg)
         } else if (since_us == 0) {
             since_us = cli_now_us();
         } else if (!told && cli_now_us() - since_us >= TROUBLE_US) {
-            cli_complain(watcher->cli, "%s; trying on", trouble.text);
+            cli_complain(watcher->cli, "%s; retrying", trouble.text);
             told = true;
         }
     }
@@ -131,11 +131,11 @@ bool cli_connect(struct cli *cli)
         error = trouble;
     cli_complain(cli, "%s", error.text);
     if (is_refusal(error.code))
-        fputs("penstock doctor, with the same settings, says more.\n", stderr);
+        fputs("For details, run penstock doctor with the same settings.\n", stderr);
     else
         fprintf(stderr,
-                "No broker answers at %s.  Is it running?  -b HOST:PORT or PENSTOCK_BROKER names another; "
-                "penstock doctor looks into it.\n",
+                "No broker responds at %s.  Is it running?  Choose another with -b HOST:PORT or "
+                "PENSTOCK_BROKER, or run penstock doctor.\n",
                 pst_config_get(cli->config, "bootstrap.servers"));
     return false;
 }

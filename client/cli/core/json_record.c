@@ -138,7 +138,7 @@ static bool read_headers(struct record_parser *parser, bool in_base64)
                          : (in_base64 ? json_bytes : json_text)(reader, &name) && json_more(reader, ']');
 
         if (!named || name.at == NULL || !read(parser, &value))
-            return json_fail(reader, "expected names and values in turn");
+            return json_fail(reader, "expected alternating names and values");
         if (counts && !store_header(parser->it, name, value))
             return json_fail(reader, "out of memory");
     }

@@ -47,8 +47,9 @@ static bool trim(const struct lines *lines, char **line, size_t *length)
 {
     if (lines->number == 1 && *length >= 2 &&
         (memcmp(*line, "\xff\xfe", 2) == 0 || memcmp(*line, "\xfe\xff", 2) == 0)) {
-        fail_lines(lines,
-                   "this is UTF-16, as PowerShell's > writes it; iconv -f UTF-16 -t UTF-8 makes lines of it");
+        fail_lines(
+            lines,
+            "the input is UTF-16, as PowerShell's > writes it; convert it with iconv -f UTF-16 -t UTF-8");
         return false;
     }
     if (lines->number == 1 && *length >= 3 && memcmp(*line, "\xef\xbb\xbf", 3) == 0) {

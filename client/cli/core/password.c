@@ -83,7 +83,7 @@ static char *ask_twice(const struct cli *cli, const char *user)
         password_free(second);
         return first;
     }
-    cli_complain(cli, second == NULL ? "no password was given" : "these are two different passwords");
+    cli_complain(cli, second == NULL ? "no password was given" : "the two passwords are different");
     password_free(first);
     password_free(second);
     return NULL;
@@ -114,7 +114,7 @@ static bool is_usable(const struct cli *cli, const char *password)
             "no password, or an empty one: type it at a terminal, or give it on standard input, in " VARIABLE
             " or with --password-file");
     else if ((unsigned char)password[0] <= ' ' || (unsigned char)password[length - 1] <= ' ')
-        cli_complain(cli, "the password begins or ends with a blank, which clients would leave out");
+        cli_complain(cli, "the password begins or ends with a blank, which clients would remove");
     else
         return true;
     return false;

@@ -239,7 +239,7 @@ static int run_dump(struct dump *dump)
         shown = dump_path(dump, dump->cli.argv[i], 0) && shown;
     cli_progress_end(&dump->progress);
     if (shown && dump->file_count == 0) {
-        cli_complain(&dump->cli, "no file of a data directory found");
+        cli_complain(&dump->cli, "found no segment, index or checkpoint files");
         shown = false;
     }
     if (dump->verify && shown)

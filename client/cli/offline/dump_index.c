@@ -35,7 +35,7 @@ static bool next_entry(struct dump *dump, FILE *file, uint8_t *entry, size_t siz
         return false;
     length = fread(entry, 1, size, file);
     if (length > 0 && length < size)
-        dump_problem(dump, *position, "%zu bytes at the end are no entry of %zu", length, size);
+        dump_problem(dump, *position, "%zu trailing bytes, but an entry has %zu", length, size);
     *position += (int64_t)size;
     return length == size;
 }
@@ -180,7 +180,7 @@ static void check_snapshot(struct dump *dump, const uint8_t *bytes, size_t lengt
         return;
     }
     if (load_be32(bytes + 2) != crc32c(0, bytes + SNAPSHOT_PREFIX_BYTES, length - SNAPSHOT_PREFIX_BYTES))
-        dump_problem(dump, 2, "the CRC does not fit");
+        dump_problem(dump, 2, "the CRC does not match");
     reader = wire_reader_of(bytes + 2, length - 2);
     if (message_decode(&producer_snapshot_schema, 1, &reader, arena, &snapshot) != PST_OK ||
         wire_left(&reader) > 0)

@@ -66,7 +66,8 @@ static void walk_records(struct scan *scan, const struct record_batch_info *info
     enum pst_status status = record_walker_open(scan->bytes, info->size_bytes, INFLATED_MAX, &walker);
 
     if (status != PST_OK) {
-        dump_problem(scan->dump, scan->position, "the records do not inflate: %s", pst_status_text(status));
+        dump_problem(scan->dump, scan->position, "cannot decompress the records: %s",
+                     pst_status_text(status));
         return;
     }
     while ((status = record_walker_next(walker, &record)) == PST_OK) {
@@ -83,7 +84,7 @@ static void show_batch(struct scan *scan, const struct record_batch_info *info)
     struct dump *dump = scan->dump;
 
     if (!record_batch_crc_fits(scan->bytes, info->size_bytes)) {
-        dump_problem(dump, scan->position, "batch of offset %lld: the CRC does not fit",
+        dump_problem(dump, scan->position, "batch of offset %lld: the CRC does not match",
                      (long long)info->base_offset);
         return;
     }
@@ -126,9 +127,9 @@ static void show_tail(struct scan *scan, const char *why)
 
     if (left > 0 && is_prepared_space(scan)) {
         if (!scan->dump->problems && !scan->dump->cli.json)
-            printf("%lld bytes of prepared space\n", (long long)left);
+            printf("%lld bytes of preallocated space\n", (long long)left);
     } else if (left > 0) {
-        dump_problem(scan->dump, scan->position, "%lld bytes are no batch: %s", (long long)left, why);
+        dump_problem(scan->dump, scan->position, "%lld bytes are not a batch: %s", (long long)left, why);
     }
 }
 
@@ -178,7 +179,7 @@ bool dump_batches(struct dump *dump, FILE *file)
         int64_t base_offset = base_offset_of(dump->path);
 
         if (base_offset < dump->next_offset)
-            dump_problem(dump, 0, "the segment begins below offset %lld, which the one before has",
+            dump_problem(dump, 0, "the segment overlaps the previous one, which ends at offset %lld",
                          (long long)dump->next_offset - 1);
         scan.next_offset = base_offset;
     }

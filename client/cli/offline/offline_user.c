@@ -94,10 +94,9 @@ bool offline_user_alter(const struct cli *cli, const struct offline_user *user)
     ownership_end(&ownership);
     explicit_bzero(secrets, sizeof secrets);
     if (status == PST_BUSY)
-        cli_complain(
-            cli,
-            "%s: a daemon uses it; stop the broker, or change its users with penstock users, without --data",
-            user->data);
+        cli_complain(cli,
+                     "%s is in use; stop the broker, or change its users with penstock users, without --data",
+                     user->data);
     else if (status != PST_OK)
         cli_complain(cli, "%s: %.*s", user->data, STR_FORMAT(buf_view(&reason)));
     buf_free(&reason);

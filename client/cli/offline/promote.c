@@ -55,13 +55,13 @@ static bool has_file(const char *directory, const char *name)
 static bool may_promote(const struct cli *cli, const char *directory)
 {
     if (!has_file(directory, META_PROPERTIES_FILE)) {
-        cli_complain(cli, "%s is no directory of a broker", directory);
+        cli_complain(cli, "%s is not a broker's data directory", directory);
         return false;
     }
     if (!has_file(directory, METADATA_DIR_NAME)) {
-        cli_complain(cli,
-                     "%s does not hold the metadata: name the one of log.dirs that has " METADATA_DIR_NAME,
-                     directory);
+        cli_complain(
+            cli, "%s does not hold the metadata: give the entry of log.dirs that contains " METADATA_DIR_NAME,
+            directory);
         return false;
     }
     return true;
@@ -71,11 +71,11 @@ static bool may_promote(const struct cli *cli, const char *directory)
 static bool is_ready(const struct cli *cli, const char *directory, const struct meta_properties *meta)
 {
     if (!metadata_was_alone(directory, meta->node_id)) {
-        cli_complain(cli, "%s belongs to a broker beside controllers already", directory);
+        cli_complain(cli, "%s already belongs to a broker that uses controllers", directory);
         return false;
     }
     if (!has_file(directory, CLEAN_SHUTDOWN_FILE)) {
-        cli_complain(cli, "%s: the last stop was not clean; start the broker alone and stop it again",
+        cli_complain(cli, "%s: the last stop was not clean; start the broker standalone and stop it again",
                      directory);
         return false;
     }
@@ -90,7 +90,7 @@ static bool open_promoted(struct promotion *promotion, const char *directory)
     enum pst_status status = log_dir_open(&posix_files, directory, &promotion->dir, &text);
 
     if (status == PST_BUSY)
-        cli_complain(promotion->cli, "%s: a broker runs there; stop it first", directory);
+        cli_complain(promotion->cli, "%s is in use by a running broker; stop it first", directory);
     else if (status != PST_OK)
         cli_complain(promotion->cli, "%s", text != NULL ? text : pst_status_text(status));
     free(text);
@@ -152,7 +152,7 @@ static void tell_steps(const struct promotion *promotion, bool dry_run)
     const struct meta_properties *meta = log_dir_meta(promotion->dir);
     const char *controllers = promotion->controllers != NULL ? promotion->controllers : "HOST:PORT,...";
 
-    cli_printf(stdout, "%s %s: %zu topics with %zu partitions, users, permissions, quotas and settings\n",
+    cli_printf(stdout, "%s %s: %zu topics with %zu partitions, users, ACLs, quotas and settings\n",
                dry_run ? "would write" : "wrote", promotion->file, metadata_topic_count(promotion->image),
                metadata_partition_total(promotion->image));
     cli_printf(stdout, "%s %s to %s\n", dry_run ? "would move" : "moved", promotion->log, promotion->kept);
@@ -160,19 +160,19 @@ static void tell_steps(const struct promotion *promotion, bool dry_run)
            "1. On each controller, whose node.id must not be %d and whose metadata directory is empty:\n"
            "     kafka-storage.sh format --cluster-id %s --config controller.properties\n"
            "     cp " BOOTSTRAP_FILE
-           " METADATA_LOG_DIR/     (the same file on all, over the one that is there)\n"
+           " METADATA_LOG_DIR/     (the same file on all; replace the existing one)\n"
            "     kafka-server-start.sh controller.properties\n"
            "2. Start this broker with the same node.id and log.dirs, and\n"
            "     process.roles=broker\n"
            "     controller.quorum.bootstrap.servers=%s\n"
-           "3. When it serves, let the cluster use what its controllers can:\n"
+           "3. Once it is running, enable the features that the controllers support:\n"
            "     kafka-features.sh --bootstrap-controller HOST:PORT upgrade --feature metadata.version=LEVEL "
            "--feature eligible.leader.replicas.version=1\n"
            "   LEVEL is the highest that \"kafka-features.sh describe\" shows, at most %d. Leave the second "
            "feature out before Kafka 4.0.\n"
            "4. Start more brokers, and give topics more replicas with kafka-reassign-partitions.sh.\n"
            "\n"
-           "Until step 2 the way back is: rm -r %s && mv %s %s\n",
+           "To undo this before step 2: rm -r %s && mv %s %s\n",
            meta->node_id, meta->cluster_id, controllers, METADATA_VERSION_MAX, promotion->log,
            promotion->kept, promotion->log);
 }

@@ -360,7 +360,7 @@ static enum pst_status open_partition(const struct recover *recover, const char 
     enum pst_status status;
 
     if (!partition_is_known(recover, path, topic, partition)) {
-        *ret_text = strdup("the metadata does not know it: it is renamed to …-stray and left alone");
+        *ret_text = strdup("not in the metadata: it would be renamed to …-stray and ignored");
         return PST_NOT_FOUND;
     }
     if (opening.recovery_point < 0)
@@ -394,7 +394,7 @@ static void print_notes(const struct recover *recover, const char *name, const c
     for (unsigned i = 0; i < notes.count && reason == NULL; i++)
         cli_printf(stdout, "%s: %s\n", name, notes.lines[i]);
     if (notes.count == 0 && reason == NULL && !recover->cli.quiet)
-        cli_printf(stdout, "%s: as it is\n", name);
+        cli_printf(stdout, "%s: unchanged\n", name);
 }
 
 /* Removes the scratch directory's path from a recovery error. */
@@ -456,7 +456,7 @@ static struct offset_checkpoint *load_recover_checkpoint(const struct recover *r
     if (status == PST_OK)
         return checkpoint;
     if (status != PST_NOT_FOUND)
-        cli_complain(&recover->cli, "%s/%s: %s; a start looks at everything", recover->directory, name,
+        cli_complain(&recover->cli, "%s/%s: %s; a start would check all segments", recover->directory, name,
                      reason != NULL ? reason : pst_status_text(status));
     return offset_checkpoint_new();
 }
@@ -508,7 +508,7 @@ static bool look_at_all(struct recover *recover, struct dirent **names, int coun
             recover->bytes_total += bytes_to_recover(recover->directory, names[i]->d_name);
     for (int i = 0; i < count; i++) {
         if (path_ends_with(names[i]->d_name, "-delete") && !recover->cli.json)
-            cli_printf(stdout, "%s: remove, it is deleted\n", names[i]->d_name);
+            cli_printf(stdout, "%s: remove (marked for deletion)\n", names[i]->d_name);
         if (!log_dir_name_parse(str_of(names[i]->d_name), &topic, &partition))
             continue;
         looked = look_at(recover, names[i]->d_name, topic, partition) && looked;
@@ -516,7 +516,7 @@ static bool look_at_all(struct recover *recover, struct dirent **names, int coun
     }
     if (partitions > 0)
         return looked;
-    cli_complain(&recover->cli, "%s: no partition in it; expected a data directory (log.dirs)",
+    cli_complain(&recover->cli, "%s has no partitions; expected a data directory (log.dirs)",
                  recover->directory);
     return false;
 }
@@ -580,8 +580,9 @@ static int run_recover(struct recover *recover)
     bool looked = true;
 
     if (!recover->dry_run)
-        return cli_usage(&recover->cli,
-                         "a start of penstockd recovers by itself; --dry-run says what it would do");
+        return cli_usage(
+            &recover->cli,
+            "penstockd recovers by itself when it starts; add --dry-run to see what it would do");
     if (recover->cli.argc == 0)
         return cli_usage(&recover->cli, "expected a data directory");
     /* All directories of a broker have the same owner. */
@@ -596,7 +597,7 @@ static int run_recover(struct recover *recover)
         looked = look_at_directory(recover, recover->cli.argv[i]) && looked;
     cli_progress_end(&recover->progress);
     if (recover->partitions > 0 && !recover->cli.json && !recover->cli.quiet)
-        printf("%llu partitions: %llu as they are, %llu to repair, %llu to refuse; %lld bytes to cut\n",
+        printf("%llu partitions: %llu unchanged, %llu to repair, %llu to refuse; %lld bytes to truncate\n",
                (unsigned long long)recover->partitions,
                (unsigned long long)(recover->partitions - recover->changed - recover->refused),
                (unsigned long long)recover->changed, (unsigned long long)recover->refused,

@@ -211,7 +211,7 @@ def a_reader_that_deletion_overtakes_goes_on_at_what_is_left():
         end(process)
     out = out.splitlines(True)
     assert out[-10:] == lines[390:] and out[:-10] == lines[1:len(out) - 9], len(out)
-    assert b"the log begins at 390 now" in errors, errors
+    assert b"the log now starts at 390" in errors, errors
     assert penstock("consume", name, "-o", "0", "-e", "-q") == b"".join(lines[390:])
     assert penstock("consume", name, "-o", "1000", "-e") == b"", "records behind the end are none, not all"
 
@@ -368,7 +368,7 @@ def a_name_that_is_not_there_is_told():
         try:
             assert process.stdout.readline() == b"there\n"
             penstock("topics", "delete", "later", *at)
-            assert b"later has gone" in process.stderr.readline()
+            assert b"later was deleted" in process.stderr.readline()
             penstock("topics", "create", "later", *at)
             penstock("produce", "-t", "later", *at, data=b"again\n")
             assert process.stdout.readline() == b"again\n"
@@ -467,7 +467,7 @@ def offsets_are_shown_found_and_cut_off():
 
 
 def the_cluster_answers():
-    assert re.match(rb"127.0.0.1:\d+ answered after [\d.]+ ms\n$", penstock("cluster", "ping"))
+    assert re.match(rb"127.0.0.1:\d+ responded in [\d.]+ ms\n$", penstock("cluster", "ping"))
     assert objects("cluster", "describe")[0]["host"] == "127.0.0.1"
     versions = {v["name"]: v for v in objects("cluster", "api-versions")}
     assert versions["Produce"]["min"] == 0 and versions["Fetch"]["min"] == 4, versions
@@ -574,7 +574,7 @@ def a_broker_that_does_not_answer_is_given_up():
         patient = subprocess.Popen([PROGRAM, "cluster", "ping", "-b", address, "-X", "request.timeout.ms=60000"],
                                    stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         try:
-            assert b"No broker answers at " + address.encode() in penstock("cluster", "ping", "-b", address, status=1)
+            assert b"No broker responds at " + address.encode() in penstock("cluster", "ping", "-b", address, status=1)
             assert patient.poll() is None
         finally:
             end(patient)
@@ -604,7 +604,7 @@ def a_broker_far_away_is_reached():
             carry(near, far)
 
         threading.Thread(target=serve, daemon=True).start()
-        assert b"answered" in penstock("cluster", "ping", "-b", "127.0.0.1:%d" % server.getsockname()[1])
+        assert b"responded" in penstock("cluster", "ping", "-b", "127.0.0.1:%d" % server.getsockname()[1])
 
 
 def what_other_tools_call_it_is_explained():
@@ -667,7 +667,7 @@ def a_broker_that_goes_away_is_waited_for():
         penstock("produce", "-t", "away", *at, data=b"before\n")
         assert process.stdout.readline() == b"before\n"
         other.kill()
-        assert b"trying on" in process.stderr.readline()
+        assert b"retrying" in process.stderr.readline()
         other.start(other.port)
         assert b"is back" in process.stderr.readline()
         penstock("produce", "-t", "away", *at, data=b"after\n")

@@ -87,7 +87,7 @@ def a_bad_file_is_named_with_its_line():
         path = os.path.join(TMP, name) if text is None else write(name, text)
         assert why in penstock("topics", "list", "-F", path, status=2), name
     assert "needs a value" in penstock("topics", "list", "-F", status=2)
-    assert "no meaning" in penstock("dump", "-F", ADMIN, status=2)
+    assert "does not apply" in penstock("dump", "-F", ADMIN, status=2)
     assert "hunter2" not in penstock("topics", "list", "-X", "sasl.pasword=hunter2", status=2)
     strange = write("strange", open(ADMIN).read() + "securty.protocol=SSL\n")
     result = subprocess.run([PROGRAM, "topics", "list", "-F", strange], capture_output=True, text=True, timeout=SECONDS)
@@ -163,7 +163,7 @@ def a_terminal_asks_twice_and_shows_nothing():
 
 
 def what_could_never_log_in_is_refused():
-    for name, why in (("User:alice", "alice alone"), ("*", "no name"), ("", "no name"), ("\u00e4", "ASCII")):
+    for name, why in (("User:alice", "alice alone"), ("*", "not a valid"), ("", "not a valid"), ("\u00e4", "ASCII")):
         assert why in penstock("users", "add", name, "-F", ADMIN, data="x", status=2), name
     for data, why in (("", "no password"), ("\n", "empty"), (" x\n", "blank"), ("x ", "blank")):
         assert why in penstock("users", "add", "dave", "-F", ADMIN, data=data, status=1), data
@@ -242,7 +242,7 @@ def permissions_without_a_meaning_are_refused():
                        (["alice", "read", "topic", ""], "empty")):
         assert why in penstock("acls", "allow", *words, "-F", ADMIN, status=2), words
     assert "one operation" in penstock("acls", "check", "alice", "read,write", "topic", "x", status=2)
-    assert "no such entry" in penstock("acls", "delete", "nobody", "-F", ADMIN, status=1)
+    assert "no such ACL" in penstock("acls", "delete", "nobody", "-F", ADMIN, status=1)
 
 
 # ---- quotas ----
@@ -261,7 +261,7 @@ def quotas_are_set_listed_and_deleted():
     penstock("quotas", "delete", "-u", "alice", "-F", ADMIN)
     assert "no such quota" in penstock("quotas", "delete", "-u", "alice", "-F", ADMIN, status=1)
     for words, why in ((["-u", "alice", "produce_byte_rate=1"], "mean producer_byte_rate"), (["-u", "alice", "producer_byte_rate=nan"], "above 0"),
-                       (["producer_byte_rate=1"], "whose"), (["-u", "a", "-i", "10.0.0.1", "producer_byte_rate=1"], "alone"),
+                       (["producer_byte_rate=1"], "give -u USER"), (["-u", "a", "-i", "10.0.0.1", "producer_byte_rate=1"], "cannot be combined"),
                        (["-u", "", "producer_byte_rate=1"], "empty"), (["-u", "alice", "producer_byte_rate"], "KEY=VALUE")):
         assert why in penstock("quotas", "set", *words, "-F", ADMIN, status=2), words
 

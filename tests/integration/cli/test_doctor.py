@@ -79,7 +79,7 @@ def both_sides_must_mean_the_same():
     expect(failure("OPEN", "security.protocol=SSL"), "protocol", "not encrypted", "security.protocol=PLAINTEXT, not SSL")
     expect(failure("LOGIN"), "protocol", "security.protocol=SASL_PLAINTEXT", "SCRAM-SHA-512")
     expect(failure("BOTH"), "protocol", "security.protocol=SASL_SSL", "SCRAM-SHA-512")
-    expect(failure("TLS", "security.protocol=SASL_SSL", TRUST, *login("root")), "protocol", "without login", "security.protocol=SSL,")
+    expect(failure("TLS", "security.protocol=SASL_SSL", TRUST, *login("root")), "protocol", "without SASL", "security.protocol=SSL,")
     expect(failure("LOGIN", "security.protocol=SASL_PLAINTEXT", *login("root"), "sasl.mechanism=PLAIN"), "protocol",
            "sasl.mechanism=PLAIN", "one of SCRAM-SHA-512")
 
@@ -138,9 +138,9 @@ def the_first_user_is_made_once():
     assert certs(place, "--user", "admin")[0] == 0
     with open(os.path.join(place, "admin.properties")) as f:
         before = f.read()
-    for words, code, why in ((["--user", "admin"], 1, "--replace"), (["--broker", "b2", "--user", "admin"], 1, "admin.properties is there"),
-                             (["--user", "a", "--client", "b"], 2, "which?"), (["--user", "a b"], 2, "the name"),
-                             (["--user", "broker"], 2, "two names")):
+    for words, code, why in ((["--user", "admin"], 1, "--replace"), (["--broker", "b2", "--user", "admin"], 1, "admin.properties already exists"),
+                             (["--user", "a", "--client", "b"], 2, "not both"), (["--user", "a b"], 2, "the name"),
+                             (["--user", "broker"], 2, "different names")):
         found = certs(place, *words)
         assert found[0] == code and why in found[1], found
     with open(os.path.join(place, "admin.properties")) as f:

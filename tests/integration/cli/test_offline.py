@@ -59,13 +59,13 @@ def what_kafka_left_is_well():
 
 def each_damage_is_found_and_named():
     damages = [
-        ("codec-none-0/" + SEGMENT, lambda p: change(p, 100, b"\xff\xff"), "the CRC does not fit"),
-        ("codec-gzip-1/" + SEGMENT, lambda p: os.truncate(p, os.path.getsize(p) - 7), "are no batch"),
+        ("codec-none-0/" + SEGMENT, lambda p: change(p, 100, b"\xff\xff"), "the CRC does not match"),
+        ("codec-gzip-1/" + SEGMENT, lambda p: os.truncate(p, os.path.getsize(p) - 7), "are not a batch"),
         ("codec-lz4-0/00000000000000000000.index", lambda p: change(p, 4, b"\0\0\0\x09"), "no batch at byte 9"),
         ("codec-zstd-0/partition.metadata", lambda p: change(p, 0, b"visions"), "partition.metadata"),
         ("txn-0/leader-epoch-checkpoint", lambda p: change(p, 0, b"7"), "leader-epoch-checkpoint"),
         ("recovery-point-offset-checkpoint", lambda p: change(p, 2, b"9"), "recovery-point-offset-checkpoint"),
-        ("txn-0/00000000000000000066.snapshot", lambda p: change(p, 8, b"\x55"), "the CRC does not fit"),
+        ("txn-0/00000000000000000066.snapshot", lambda p: change(p, 8, b"\x55"), "the CRC does not match"),
     ]
     data = unpack("clean")
     for name, damage, _ in damages:
@@ -99,7 +99,7 @@ def a_start_does_what_was_foretold():
         broker.stop()
     finally:
         broker.kill()
-    assert "0 bytes to cut" in penstock("recover", "-n", data)[0]
+    assert "0 bytes to truncate" in penstock("recover", "-n", data)[0]
 
 
 def what_a_start_would_refuse_is_named():
@@ -110,7 +110,7 @@ def what_a_start_would_refuse_is_named():
     data = unpack("clean")
     os.rename(os.path.join(data, "empty-0"), os.path.join(data, "forgotten-0"))
     out, _ = penstock("recover", "-n", "-q", data, status=1)
-    assert out.startswith("forgotten-0: refuse: the metadata does not know it"), out
+    assert out.startswith("forgotten-0: refuse: not in the metadata"), out
     change(os.path.join(data, "__cluster_metadata-0", SEGMENT), 200, b"\xff\xff")
     out, _ = penstock("recover", "-n", "-q", data, status=1)
     assert "__cluster_metadata-0: refuse: " in out and "damaged at byte" in out, out
