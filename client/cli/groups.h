@@ -46,9 +46,6 @@ bool group_rows_add_committed(struct group_rows *rows, const struct groups *grou
 /* Fetches each row's start and end offsets. Returns false after printing an error. */
 bool group_rows_measure(struct group_rows *rows, const struct groups *groups);
 
-bool group_rows_add_topic(struct group_rows *rows, const struct groups *groups, const char *word,
-                          char **ret_name);
-
 /* Verbs; `arg` is the struct groups. */
 int groups_reset(void *arg);
 int groups_delete_offsets(void *arg);

@@ -51,8 +51,10 @@ static bool add_listed(struct group_rows *rows, const struct groups *groups, con
     return true;
 }
 
-bool group_rows_add_topic(struct group_rows *rows, const struct groups *groups, const char *word,
-                          char **ret_name)
+/* Adds the partitions that TOPIC or TOPIC:0,1,2 selects. The rows borrow *ret_name, which the caller frees.
+ * Returns false after printing an error, or if memory runs out. */
+static bool add_topic_rows(struct group_rows *rows, const struct groups *groups, const char *word,
+                           char **ret_name)
 {
     char *name = strdup(word);
     char *colon = name == NULL ? NULL : strchr(name, ':');
@@ -79,7 +81,7 @@ static bool choose_rows(struct plan_of_rows *plan, const struct groups *groups, 
     struct group_rows committed = {0};
 
     for (size_t i = 0; i < groups->topic_count; i++)
-        if (!group_rows_add_topic(&plan->rows, groups, groups->topics[i], &plan->names[i]))
+        if (!add_topic_rows(&plan->rows, groups, groups->topics[i], &plan->names[i]))
             return false;
     if (!group_rows_add_committed(groups->all_topics ? &plan->rows : &committed, groups, group,
                                   &plan->committed)) {
