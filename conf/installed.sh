@@ -1,7 +1,7 @@
 #!/bin/sh
-# Tells the system of what was just installed: installed.sh LIBRARY SYSUSERS
+# Updates the linker cache, the users and systemd after `make install`: installed.sh LIBRARY SYSUSERS
 #
-# LIBRARY is the whole path of the shared library, SYSUSERS that of the file which describes the daemon's user.
+# LIBRARY is the full path of the shared library, and SYSUSERS that of the file that defines the daemon's user.
 library=$1
 sysusers=$2
 PATH=$PATH:/sbin:/usr/sbin
@@ -12,6 +12,6 @@ if [ "$(id -u)" = 0 ]; then
 fi
 if ! ldconfig -p 2>/dev/null | grep -qF "=> $library"; then
     directory=$(dirname "$library")
-    echo "Programs that use libpenstock find it with LD_LIBRARY_PATH=$directory, or, for everybody, as root:"
+    echo "Programs that use libpenstock need LD_LIBRARY_PATH=$directory. To register it for all users, run as root:"
     echo "  echo $directory >/etc/ld.so.conf.d/penstock.conf && ldconfig"
 fi

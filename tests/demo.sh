@@ -1,5 +1,5 @@
 #!/bin/sh
-# make demo: a broker, a topic, a real file's lines in and out, and what it took.  demo.sh BUILD
+# make demo: starts a broker, produces and consumes the lines of a file, and prints the times.  Usage: demo.sh BUILD
 set -eu
 build=$1
 cd "$(dirname "$0")/.."
@@ -14,7 +14,7 @@ trap stop EXIT
 trap 'exit 1' INT TERM
 
 now_ms() { date +%s%3N; }
-# The value of one of the broker's metrics; bash has sockets, so the demo needs no HTTP client.
+# Prints the value of a broker metric.  It uses bash's sockets, so the demo needs no HTTP client.
 metric() {
     http_port=$(sed -n 's/.* http\.listening address=[^ ]*:\([0-9]*\).*/\1/p' "$dir/log")
     bash -c 'exec 3<>"/dev/tcp/127.0.0.1/$1" && printf "GET /metrics HTTP/1.0\r\n\r\n" >&3 && cat <&3' - "$http_port" |
@@ -23,7 +23,7 @@ metric() {
 say() { printf '%s\n' "$*"; }
 
 started=$(now_ms)
-: >"$dir/log" # it is read before the daemon has opened it
+: >"$dir/log" # the loop below may read it before the daemon has opened it
 "$build/penstockd" --set listeners=PLAINTEXT://127.0.0.1:0 --set "log.dirs=$dir/data" \
     --set penstock.http.listener=http://127.0.0.1:0 2>>"$dir/log" &
 pid=$!

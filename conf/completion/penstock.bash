@@ -1,30 +1,30 @@
 # Completion for bash: penstock, penstockd.
 #
-# The words come from the programs' own help, so this never knows less than they do.
+# The candidates come from the programs' --help, so they cannot go out of date.
 
-# Options in the help of "$@": those at the beginning of an indented line.
+# Prints the flags that start an indented line in the help of "$@".
 _penstock_options()
 {
     "$@" --help 2>/dev/null | sed -nE 's/^  +(-[A-Za-z0-9-]+(, -[A-Za-z-]+)*).*/\1/p' | tr -d ','
 }
 
-# Names a broker knows: "topics", "groups" or "users".  It is asked as the line's own -b and -F say, if they are there.
+# Prints the "topics", "groups" or "users" of the broker that -b and -F on the command line select.
 _penstock_names()
 {
     local at=() line=${COMP_LINE:-${COMP_WORDS[*]}}
 
     [[ $line =~ \ (-b\ *|--bootstrap-server[=\ ]\ *)([^\ ]+) ]] && at=(-b "${BASH_REMATCH[2]}")
     [[ $line =~ \ (-F\ *|--(command-)?config[=\ ]\ *)([^\ =]+)(\ |$) ]] && at+=(-F "${BASH_REMATCH[3]}")
-    timeout 2 "$program" "$1" list -q "${at[@]}" 2>/dev/null | sed -E 's/ +[A-Za-z]*$//' # after a group comes its state
+    timeout 2 "$program" "$1" list -q "${at[@]}" 2>/dev/null | sed -E 's/ +[A-Za-z]*$//' # drop a group's state
 }
 
-# Words of the help of "acls": those of the line that begins with $1.
+# Prints the words of the line that begins with $1 in the help of "acls".
 _penstock_acl_words()
 {
     "$program" acls --help 2>/dev/null | sed -nE "s/^$1 +([^(;]*).*/\1/p" | tr -d ','
 }
 
-# What comes next in "acls allow USER OPERATION RESOURCE NAME"; sets names or words.
+# Sets `names` or `words` for the next argument of "acls allow USER OPERATION RESOURCE NAME".
 _penstock_acls()
 {
     case $COMP_CWORD in
@@ -59,8 +59,8 @@ _penstock()
         names=
         words="$(_penstock_options "$program" "$command") $(_penstock_options "$program")"
     elif [[ $before == -* && $before != *=* ]]; then
-        names= # its value
-    elif [ "$COMP_CWORD" -eq 2 ]; then # "topics list", where a command has such words
+        names= # the flag's value
+    elif [ "$COMP_CWORD" -eq 2 ]; then # a verb, as in "topics list", if the command has verbs
         words=$("$program" "$command" --help 2>/dev/null | sed -nE "s/^(usage:|      ) penstock $command ([a-z-]+).*/\2/p")
         [ -z "$words" ] || names=
     elif [ "$command" = acls ]; then
@@ -70,7 +70,7 @@ _penstock()
     fi
     if [ -n "$names" ]; then
         words=$(_penstock_names "$names")
-        compopt +o default 2>/dev/null # a file's name would be wrong
+        compopt +o default 2>/dev/null # do not fall back to file names
     fi
     mapfile -t COMPREPLY < <(compgen -W "$words" -- "$word")
 }

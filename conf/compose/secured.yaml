@@ -1,4 +1,4 @@
-# One broker with TLS, SCRAM and ACLs.  docs/containers.md shows how to make the folder `secrets`.
+# One broker with TLS, SCRAM and ACLs.  broker/docs/containers.md shows how to create the folder `secrets`.
 #
 #     docker compose -f secured.yaml up
 services:

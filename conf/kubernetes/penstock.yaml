@@ -1,7 +1,8 @@
-# One broker with a disk of its own: kubectl apply -f penstock.yaml
+# One broker with a persistent volume: kubectl apply -f penstock.yaml
 #
-# Clients of any namespace find it at penstock.NAMESPACE:9092.  The image comes from `make image`: load it into your registry
-# and name it here.  Whoever reaches port 9092 may read and write everything, unless a login is set up: see docs/containers.md.
+# Clients in any namespace reach it at penstock.NAMESPACE:9092.  The image comes from `make image`: load it into your registry
+# and name it here.  Without authentication, any client that reaches port 9092 can read and write everything;
+# see broker/docs/containers.md.
 apiVersion: v1
 kind: Service
 metadata:
@@ -21,7 +22,7 @@ metadata:
   labels: {app: penstock}
 spec:
   serviceName: penstock
-  replicas: 1 # a broker each, not a cluster: more of them would not know each other
+  replicas: 1 # more replicas would be independent brokers, not a cluster
   selector:
     matchLabels: {app: penstock}
   template:
@@ -59,7 +60,7 @@ spec:
           ports:
             - {name: kafka, containerPort: 9092}
             - {name: http, containerPort: 9644}
-          # a broker that recovers after a crash lives, and is not ready before it serves
+          # during recovery after a crash, the broker is live but not ready
           livenessProbe:
             httpGet: {path: /health/live, port: http}
             failureThreshold: 6

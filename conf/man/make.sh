@@ -9,7 +9,7 @@ to=$2
 here=$(dirname "$0")
 mkdir -p "$to"
 
-# Text as it is, for a literal block of a manual page.
+# Escapes text for a literal block of a manual page.
 literal() {
     sed -e 's/\\/\\e/g' -e "s/^\\([.']\\)/\\\\\&\\1/"
 }

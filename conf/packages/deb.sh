@@ -1,8 +1,8 @@
 #!/bin/sh
-# Makes the Debian packages from an installed tree: deb.sh TREE VERSION DIRECTORY
+# Builds the Debian packages from an installed tree: deb.sh TREE VERSION DIRECTORY
 #
-# TREE is what `make install-files PREFIX=/usr` left, and is used up.  The packages go into DIRECTORY.
-# DEBFULLNAME and DEBEMAIL name who answers for them, as with Debian's own tools.
+# TREE is the output of `make install-files PREFIX=/usr`; the script moves its files away.  The packages go into DIRECTORY.
+# DEBFULLNAME and DEBEMAIL name the maintainer, as with Debian's own tools.
 set -eu
 umask 022
 here=$(cd "$(dirname "$0")" && pwd)
@@ -11,11 +11,11 @@ version=$2
 out=$3
 architecture=$(dpkg --print-architecture)
 maintainer="${DEBFULLNAME:-Penstock maintainers} <${DEBEMAIL:-maintainers@penstock.invalid}>"
-date=$(date -R -u -d "@$SOURCE_DATE_EPOCH") # dpkg-deb heeds it, too
+date=$(date -R -u -d "@$SOURCE_DATE_EPOCH") # dpkg-deb also reads SOURCE_DATE_EPOCH
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# take PACKAGE PATH...: moves what is at these paths of the tree into the package; patterns are for the shell
+# take PACKAGE PATH...: moves these paths from the tree into the package
 take() {
     package=$1
     shift
@@ -25,7 +25,7 @@ take() {
     done
 }
 
-# libraries FILE...: the packages of the libraries that these use
+# libraries FILE...: prints the packages of the shared libraries that the files need
 libraries() {
     mkdir -p "$work/debian"
     echo "Source: penstock" >"$work/debian/control"
@@ -33,7 +33,7 @@ libraries() {
     (cd "$work" && dpkg-shlibdeps -O "$@") | sed 's/^shlibs:Depends=//'
 }
 
-# finish PACKAGE SECTION DEPENDS SUMMARY <DESCRIPTION: documents, control files, the archive
+# finish PACKAGE SECTION DEPENDS SUMMARY <DESCRIPTION: adds documentation and control files, and builds the archive
 finish() {
     root=$work/$1
     doc=$root/usr/share/doc/$1
@@ -75,7 +75,7 @@ finish() {
 
 find "$tree" -type f \( -name 'libpenstock.so*' -o -perm -100 \) -exec strip --strip-unneeded --remove-section=.comment {} +
 find "$tree" -name '*.a' -exec strip --strip-debug --enable-deterministic-archives {} +
-# Debian has places of its own for the licence and for this
+# Debian has its own locations for the licence and for zsh completions
 rm "$tree/usr/share/doc/penstock/LICENSE"
 mv "$tree/usr/share/zsh/site-functions" "$tree/usr/share/zsh/vendor-completions"
 
@@ -93,17 +93,17 @@ Penstock keeps messages in logs on disk and serves them to Kafka's clients
 and tools, which work unchanged. It is one process without a JVM.
 
 This package has the daemon, penstockd, and the command line, penstock. The
-daemon starts after installation and listens on this machine alone.
+daemon starts after installation and listens on localhost only.
 END
 needed=$(libraries "libpenstock0/$libdir/libpenstock.so.0")
 finish libpenstock0 libs "$needed" "client library for Penstock and Apache Kafka" <<'END'
 libpenstock produces to and consumes from Penstock, Apache Kafka and everything
 that speaks Kafka's protocol. Programs that use it need this package.
 END
-# a static program needs all that the library uses
+# static linking needs all of the library's dependencies
 finish libpenstock-dev libdevel "libpenstock0 (= $version), libssl-dev, zlib1g-dev, liblz4-dev, libzstd-dev, libsnappy-dev, libpcre2-dev" \
     "client library for Penstock and Apache Kafka (development files)" <<'END'
 libpenstock produces to and consumes from Penstock, Apache Kafka and everything
-that speaks Kafka's protocol. This package has what compiling and linking such
-programs needs, shared or static.
+that speaks Kafka's protocol. This package contains the files needed to compile
+programs and link them dynamically or statically.
 END

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Writes container images without an engine: image.py PROGRAMS VERSION ARCHIVE
 
-PROGRAMS is a folder with penstockd and penstock, linked statically.  ARCHIVE is an OCI layout in a tar that has Docker's own
-manifest, too, so that `docker load`, `podman load` and skopeo all read it.  It holds penstock:VERSION and, where this machine
+PROGRAMS is a folder with penstockd and penstock, linked statically.  ARCHIVE is a tar file with an OCI layout and Docker's
+manifest, so that `docker load`, `podman load` and skopeo all read it.  It holds penstock:VERSION and, where this machine
 has Debian's busybox-static, penstock:VERSION-testcontainers, which stands in for apache/kafka in tests.
 """
 import gzip, hashlib, io, json, os, subprocess, sys, tarfile
@@ -14,7 +14,7 @@ BUSYBOX = "/bin/busybox"
 USER = 65532
 DATA_FOLDERS = ["var/lib/penstock", "var/lib/kafka", "var/lib/kafka/data", "bitnami", "bitnami/kafka", "bitnami/kafka/data",
                 "tmp/kraft-combined-logs", "tmp/kafka-logs"]  # this image's, then Confluent's, Bitnami's and Apache's
-DATE = int(os.environ.get("SOURCE_DATE_EPOCH", "0"))  # the same programs make the same image
+DATE = int(os.environ.get("SOURCE_DATE_EPOCH", "0"))  # keeps the image reproducible
 MACHINES = {62: "amd64", 183: "arm64"}  # e_machine of an ELF file
 
 
@@ -51,7 +51,7 @@ class Layer:
 
 
 class Archive:
-    """Blobs named by their hashes, and what leads to them."""
+    """Blobs named by their hashes, and the manifests that refer to them."""
 
     def __init__(self, path: str) -> None:
         self.tar = tarfile.open(path, "w", format=tarfile.USTAR_FORMAT)
@@ -110,7 +110,7 @@ def daemon_layer(programs: str) -> bytes:
 
 
 def testcontainers_layer() -> bytes:
-    """A shell, and what the start script of Testcontainers' KafkaContainer looks for."""
+    """A shell, and the files that the start script of Testcontainers' KafkaContainer expects."""
     layer = Layer()
     for path in ("bin", "etc/kafka", "etc/kafka/docker", "etc/confluent"):
         layer.folder(path)
@@ -148,7 +148,7 @@ def main(programs: str, version: str, path: str) -> None:
         layers.append(testcontainers_layer())
         archive.image([version + "-testcontainers", "testcontainers"], machine, dict(config, Cmd=["/etc/kafka/docker/run"]), layers)
     else:
-        print("no %s (Debian's busybox-static): the image for Testcontainers is left out" % BUSYBOX, file=sys.stderr)
+        print("%s (Debian's busybox-static) is missing, so the Testcontainers image is not built" % BUSYBOX, file=sys.stderr)
     archive.done()
 
 

@@ -1,4 +1,4 @@
-# Made by `make rpm`, which defines `tree` (what make install-files left) and `number`.  The scriptlets are written out:
+# `make rpm` defines `tree` (the output of make install-files) and `number`.  The scriptlets use no macros, because
 # not every rpmbuild has systemd's macros, and the steps that follow %install on Fedora fail with Debian's.
 %global debug_package %{nil}
 %global _build_id_links none
@@ -25,7 +25,7 @@ libpenstock produces to and consumes from Penstock, Apache Kafka and everything
 that speaks Kafka's protocol.
 
 %package devel
-Summary: What compiling programs with libpenstock needs
+Summary: Development files for libpenstock
 Requires: %{name}-libs%{?_isa} = %{version}-%{release}
 
 %description devel
@@ -37,11 +37,11 @@ find %{buildroot} -type f -perm -100 -exec strip --strip-unneeded {} +
 find %{buildroot} -name '*.a' -exec strip --strip-debug {} +
 find %{buildroot}/usr/share/man -type f -exec gzip -9n {} +
 
-# Not enabled: as usual on these systems, the administrator decides.
+# As usual on RPM systems, the service is not enabled automatically.
 %post
 systemd-sysusers penstock.conf
 if [ "$1" = 1 ]; then
-    # files made below it belong to the group from then on: the daemon reads its certificates, others do not
+    # New files inherit the group, so the daemon can read its certificates and other users cannot.
     chown root:penstock /etc/penstock /etc/penstock/penstock.properties
     chmod 2750 /etc/penstock
     chmod 640 /etc/penstock/penstock.properties
