@@ -92,7 +92,7 @@ static bool port_call(struct transport *transport, const struct request_header *
                       struct arena *arena, void *ret)
 {
     const struct api *api = api_find(header->api_key);
-    uint8_t prefix[FRAME_PREFIX_BYTES] = {0}, *answer;
+    uint8_t prefix[FRAME_PREFIX_BYTES] = {0}, *bytes;
     struct wire_reader reader;
     int32_t correlation_id;
     struct buf body, frame;
@@ -112,10 +112,10 @@ static bool port_call(struct transport *transport, const struct request_header *
     length = load_be32(prefix);
     if (!done || length > ANSWER_BYTES_MAX)
         return false;
-    answer = arena_alloc(arena, length + 1);
-    if (answer == NULL || !port_receive(transport, answer, length))
+    bytes = arena_alloc(arena, length + 1);
+    if (bytes == NULL || !port_receive(transport, bytes, length))
         return false;
-    reader = wire_reader_of(answer, length);
+    reader = wire_reader_of(bytes, length);
     return response_header_decode(header->api_key, header->api_version, &reader, &correlation_id) == PST_OK &&
            correlation_id == header->correlation_id &&
            message_decode(api->response, header->api_version, &reader, arena, ret) == PST_OK;
@@ -129,18 +129,18 @@ static void ask_for_login(struct transport *transport, const char *mechanism, st
 {
     const struct request_header header = {API_SASL_HANDSHAKE, 1, 2, STR_LITERAL("penstock-doctor")};
     struct sasl_handshake_request request = {.mechanism = str_of(mechanism)};
-    struct sasl_handshake_response answer;
+    struct sasl_handshake_response response;
     size_t length = 0;
 
-    if (!port_call(transport, &header, &request, arena, &answer))
+    if (!port_call(transport, &header, &request, arena, &response))
         return;
-    ret->takes_mechanism = answer.error_code == KAFKA_NONE;
-    ret->login = answer.error_code == KAFKA_NONE || answer.error_code == KAFKA_UNSUPPORTED_SASL_MECHANISM
+    ret->takes_mechanism = response.error_code == KAFKA_NONE;
+    ret->login = response.error_code == KAFKA_NONE || response.error_code == KAFKA_UNSUPPORTED_SASL_MECHANISM
                      ? PORT_WITH_LOGIN
                      : PORT_WITHOUT_LOGIN;
-    for (int32_t i = 0; i < answer.mechanisms_count && length < sizeof ret->mechanisms; i++)
+    for (int32_t i = 0; i < response.mechanisms_count && length < sizeof ret->mechanisms; i++)
         length += (size_t)snprintf(ret->mechanisms + length, sizeof ret->mechanisms - length, "%s%.*s",
-                                   i == 0 ? "" : ", ", STR_FORMAT(answer.mechanisms[i]));
+                                   i == 0 ? "" : ", ", STR_FORMAT(response.mechanisms[i]));
 }
 
 /* Performs a TLS handshake that accepts any certificate, because only the presence of TLS matters here.
@@ -173,7 +173,7 @@ void port_ask(const struct addrinfo *address, bool encrypted, const char *mechan
 {
     const struct request_header header = {API_API_VERSIONS, 0, 1, STR_LITERAL("penstock-doctor")};
     struct api_versions_request request;
-    struct api_versions_response answer;
+    struct api_versions_response response;
     struct transport transport;
     struct arena *arena;
     bool answers;
@@ -190,7 +190,7 @@ void port_ask(const struct addrinfo *address, bool encrypted, const char *mechan
     if (encrypted)
         ret->speaks = encrypt_port(fd, &transport);
     message_init(&api_versions_request_schema, &request);
-    answers = ret->speaks == encrypted && port_call(&transport, &header, &request, arena, &answer);
+    answers = ret->speaks == encrypted && port_call(&transport, &header, &request, arena, &response);
     ret->speaks = ret->speaks || answers;
     if (answers)
         ask_for_login(&transport, mechanism, arena, ret);

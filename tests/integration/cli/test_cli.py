@@ -1,6 +1,6 @@
-"""The penstock command line as its user meets it: what goes in comes out, on which stream, with which exit status.
+"""End-to-end tests of the penstock command: its data, output streams and exit statuses.
 
-Runs against a daemon of its own, or against the broker at $PENSTOCK_TEST_BOOTSTRAP (Apache Kafka, say)."""
+Runs against its own daemon, or against the broker at $PENSTOCK_TEST_BOOTSTRAP (Apache Kafka, say)."""
 import fcntl, json, os, pty, random, re, select, signal, socket, struct, subprocess, termios, threading, time
 
 from penstock import ROOT, BUILD, TMP, Broker, run, wait_for
@@ -9,7 +9,7 @@ FOREIGN = os.environ.get("PENSTOCK_TEST_BOOTSTRAP")
 broker = None if FOREIGN else Broker("cli", ["group.initial.rebalance.delay.ms=0"]).start()
 BOOTSTRAP = FOREIGN or "127.0.0.1:%d" % broker.port
 PROGRAM = os.path.join(BUILD, "penstock")
-PREFIX = "cli%d-" % os.getpid()  # a foreign broker keeps topics
+PREFIX = "cli%d-" % os.getpid()  # an external broker keeps the topics of earlier runs
 SECONDS = 120
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 
@@ -19,7 +19,7 @@ def environment():
 
 
 def penstock(*arguments, data=b"", status=0):
-    """Standard output of a run that must end with this status (None: any); with another status than 0, standard error."""
+    """Runs the command, which must exit with `status` (None: any). Returns standard output, or standard error on failure."""
     result = subprocess.run([PROGRAM, *arguments], input=data, capture_output=True, env=environment(), timeout=SECONDS)
     assert status in (result.returncode, None), "%s: status %s, not %s: %s" % (
         " ".join(arguments), result.returncode, status, result.stderr.decode(errors="replace")[-2000:])
@@ -48,7 +48,7 @@ def end(process):
     process.stderr.close()
 
 
-# ---- in and out ----
+# ---- produce and consume ----
 
 def lines_come_out_as_they_went_in():
     name = topic("lines")
@@ -95,7 +95,7 @@ def keys_nulls_and_headers_are_kept_apart():
 
 
 def what_consume_prints_produce_reads():
-    """The same -K and -D both ways, with their escapes."""
+    """Both commands take the same -K and -D, including escapes."""
     name, copy = topic("escapes"), topic("escapes-copy")
     penstock("produce", "-t", name, "-K", "\\t", data=b"a\t1\nb\t\n")
     for key, end in (("\\t", "\\n"), ("\\x01", "\\0"), ("=>", "--\\r\\n"), ("\\\\", ";")):
@@ -112,7 +112,7 @@ def text_from_windows_is_text():
     for encoding in "utf-16", "utf-16-be":
         data = "\ufeff".encode(encoding) + "a:1\r\n".encode(encoding) if encoding[-1] == "e" else "a:1\r\n".encode(encoding)
         assert b"UTF-16" in penstock("produce", "-t", name, data=data, status=1)
-    penstock("produce", "-t", name, "-D", "\\n", data=b"\xef\xbb\xbfa\r\n")  # bytes as they are
+    penstock("produce", "-t", name, "-D", "\\n", data=b"\xef\xbb\xbfa\r\n")  # -D keeps all bytes
     assert penstock("consume", name, "-o", "3", "-e") == b"\xef\xbb\xbfa\r\n"
 
 
@@ -139,7 +139,7 @@ def a_backup_in_json_is_put_back_byte_for_byte():
     assert ("\u00e4\U0001f600/", None) in [(r["key"], r["payload"]) for r in objects("consume", copy, "-o", "beginning", "-e")]
 
 
-def a_line_that_is_no_record_is_refused():
+def an_invalid_json_line_is_rejected():
     name = topic("no-json")
     for line, why in ((b"text", b"an object"), (b'{"key":"k"}', b"payload"), (b'{"key":"k","vlaue":"v"}', b"unknown field"),
                       (b'{"payload":"v"', b"comma"), (b'{"payload":"v"} x', b"follows"), (b'{"payload":"\\ud800"}', b"surrogate"),
@@ -187,7 +187,7 @@ def times_choose_where_to_begin_and_to_end():
     assert penstock("consume", "-t", name, "-o", "e@%d" % early_ms) == b""
 
 
-def a_time_is_no_number_of_seconds():
+def a_time_in_seconds_is_rejected():
     for words in (["consume", "x", "-o", "s@1766400000"], ["consume", "x", "-o", "e@20261222"], ["consume", "x", "-o", "s@15:30"],
                   ["offsets", "x", "--time", "1766400000"],
                   ["groups", "reset-offsets", "g", "-t", "x", "--to-datetime", "1766400000"]):
@@ -195,7 +195,7 @@ def a_time_is_no_number_of_seconds():
         assert words[-1].encode() in text and b"2024-05-01T13:00" in text, text
 
 
-def a_reader_that_deletion_overtakes_goes_on_at_what_is_left():
+def a_consumer_continues_at_the_log_start_after_deletion():
     name = topic("overtaken")
     lines = [b"%0999d\n" % i for i in range(400)]  # far more than a pipe holds
     penstock("produce", "-t", name, data=b"".join(lines))
@@ -213,7 +213,7 @@ def a_reader_that_deletion_overtakes_goes_on_at_what_is_left():
     assert out[-10:] == lines[390:] and out[:-10] == lines[1:len(out) - 9], len(out)
     assert b"the log now starts at 390" in errors, errors
     assert penstock("consume", name, "-o", "0", "-e", "-q") == b"".join(lines[390:])
-    assert penstock("consume", name, "-o", "1000", "-e") == b"", "records behind the end are none, not all"
+    assert penstock("consume", name, "-o", "1000", "-e") == b"", "an offset beyond the end must not restart at the beginning"
 
 
 def partitions_are_chosen_by_number():
@@ -264,7 +264,7 @@ def progress_is_shown_on_a_terminal_only():
         os.close(terminal)
 
 
-def a_group_goes_on_where_it_has_committed():
+def a_group_resumes_at_its_committed_offsets():
     name, group = topic("group", 2), PREFIX + "group"
     for p in "01":
         penstock("produce", "-t", name, "-p", p, data=b"first\nsecond\n")
@@ -289,7 +289,7 @@ def a_group_goes_on_where_it_has_committed():
         process.stdout.close()
 
 
-def a_group_does_not_commit_what_nobody_could_read():
+def a_group_does_not_commit_unwritten_records():
     name, group = topic("pipe"), PREFIX + "pipe"
     penstock("produce", "-t", name, data=b"read\n")
     process = subprocess.Popen([PROGRAM, "consume", "-G", group, "-o", "beginning", name], stdout=subprocess.PIPE,
@@ -307,7 +307,7 @@ def a_group_does_not_commit_what_nobody_could_read():
 
 
 def a_group_commits_what_its_reader_has_read():
-    """The pipe holds thousands of records more than `head` takes, whether the member goes on or has finished."""
+    """The pipe holds thousands more records than `head` reads, whether the consumer is still running or has finished."""
     name = topic("head", 2)
     for p in "01":
         penstock("produce", "-t", name, "-p", p, data=b"".join(b"%s-%d\n" % (p.encode(), i) for i in range(20000)))
@@ -320,7 +320,7 @@ def a_group_commits_what_its_reader_has_read():
             while read.count(b"\n") < 3:  # byte by byte, as the shell's read does it
                 read += process.stdout.read(1)
             process.stdout.close()
-            assert process.wait(SECONDS) in (0, 1)  # 0: all was printed before the reader went
+            assert process.wait(SECONDS) in (0, 1)  # 0 if everything was printed before the reader exited
         finally:
             process.kill()
             process.wait()
@@ -330,11 +330,11 @@ def a_group_commits_what_its_reader_has_read():
 
 
 def a_reader_at_a_socket_loses_nothing_either():
-    """Node.js gives its children sockets.  The kernel does not tell what was left in one: some records come twice."""
+    """Node.js gives its children sockets.  The kernel does not report a socket's unread bytes, so some records repeat."""
     name = topic("socket")
     penstock("produce", "-t", name, data=b"".join(b"%d\n" % i for i in range(20000)))
     reader, output = socket.socketpair()
-    output.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4096)  # else all records may be in it before the reader goes
+    output.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4096)  # or the buffer may hold all records
     command = [PROGRAM, "consume", "-G", name, "-o", "beginning", name]
     with reader, output, subprocess.Popen(command, stdout=output, env=environment()) as process:
         output.close()
@@ -347,7 +347,7 @@ def a_reader_at_a_socket_loses_nothing_either():
     assert len(set(read.splitlines() + rest.splitlines())) == 20000, (read, rest[:100])
 
 
-def a_name_that_is_not_there_is_told():
+def a_missing_topic_is_reported():
     other = Broker("names", ["auto.create.topics.enable=false", "group.initial.rebalance.delay.ms=0"]).start()
     at = ["-b", "127.0.0.1:%d" % other.port]
     try:
@@ -379,7 +379,7 @@ def a_name_that_is_not_there_is_told():
         other.kill()
 
 
-def offsets_of_a_group_are_reset_only_when_told_to():
+def group_offsets_are_reset_only_with_execute():
     name, group = topic("reset", 2), PREFIX + "reset"
     penstock("produce", "-t", name, "-p", "0", data=b"".join(b"%d\n" % i for i in range(10)))
     reset = lambda *arguments, **options: penstock("groups", "reset-offsets", group, *arguments, **options)
@@ -403,7 +403,7 @@ def offsets_of_a_group_are_reset_only_when_told_to():
         assert f.read() == b"%s,0,4\n" % name.encode()
     reset("--from-file", plan, "--execute")
     assert offsets() == [4, 0]
-    with open(plan, "wb") as f:  # as an editor of Windows saves it
+    with open(plan, "wb") as f:  # as a Windows editor saves it
         f.write(b"\xef\xbb\xbf%s,0,3\r\n\r\n%s,1,0\r\n" % (name.encode(), name.encode()))
     reset("--from-file", plan, "--execute")
     assert offsets() == [3, 0]
@@ -420,7 +420,7 @@ def offsets_of_a_group_are_reset_only_when_told_to():
 
 # ---- administration ----
 
-def topics_live_and_die():
+def topics_are_created_and_deleted():
     name = topic("life", 2, "-c", "retention.ms=3600000")
     assert name.encode() in penstock("topics", "list").splitlines()
     assert {"topic": name, "partitions": 2, "internal": False} in objects("topics", "list")
@@ -450,7 +450,7 @@ def settings_are_described_and_changed():
     assert b"log.dirs=" in penstock("configs", "describe", "-n", "1", "log.dirs")
 
 
-def offsets_are_shown_found_and_cut_off():
+def offsets_are_listed_and_records_deleted():
     name = topic("offsets", 2)
     penstock("produce", "-t", name, "-p", "0", data=b"a\nb\nc\n")
     found = {o["partition"]: (o["start"], o["end"]) for o in objects("offsets", name)}
@@ -466,7 +466,7 @@ def offsets_are_shown_found_and_cut_off():
     assert penstock("consume", "-t", name, "-p", "0", "-o", "beginning", "-e") == b""
 
 
-def the_cluster_answers():
+def the_cluster_responds():
     assert re.match(rb"127.0.0.1:\d+ responded in [\d.]+ ms\n$", penstock("cluster", "ping"))
     assert objects("cluster", "describe")[0]["host"] == "127.0.0.1"
     versions = {v["name"]: v for v in objects("cluster", "api-versions")}
@@ -526,7 +526,7 @@ def a_wrong_command_line_ends_with_2_and_a_hint():
     assert b"linger.ms" in penstock("produce", "-t", "x", "-X", "linger.m=5", status=2)
 
 
-def an_option_that_means_nothing_is_refused():
+def an_inapplicable_flag_is_rejected():
     for arguments in (["groups", "describe", "-t", "x"], ["groups", "delete-offsets", "g", "-t", "x", "--dry-run"],
                       ["topics", "list", "-p", "3"], ["topics", "delete", "x", "--if-not-exists"], ["topics", "list", "-t", "x"],
                       ["cluster", "ping", "-t", "x"], ["cluster", "ping", "x"], ["perf", "consume", "-t", "x", "-z", "lz4"],
@@ -536,7 +536,7 @@ def an_option_that_means_nothing_is_refused():
         penstock(*arguments, status=2)
 
 
-def slips_are_guessed_and_help_is_found():
+def typos_get_a_suggestion():
     for arguments, meant in ((["produec"], b"produce"), (["topic"], b"topics"), (["topics", "ls"], b"list"),
                              (["topics", "alter"], b"partitions"), (["configs", "alter"], b"set"), (["groups", "lsit"], b"list"),
                              (["groups", "reset"], b"reset-offsets"), (["topics", "desc"], b"describe")):
@@ -546,7 +546,7 @@ def slips_are_guessed_and_help_is_found():
     penstock("help", "frobnicate", status=2)
 
 
-def completion_asks_the_broker_of_the_line():
+def completion_uses_the_broker_on_the_command_line():
     if FOREIGN:
         return
     script = '. "$1"; shift; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _penstock; printf "%s\\n" "${COMPREPLY[@]}"'
@@ -567,8 +567,8 @@ def completion_asks_the_broker_of_the_line():
     assert complete("topics", "create", *at, name[:-2]) == []
 
 
-def a_broker_that_does_not_answer_is_given_up():
-    """Within seconds, unless the line says more: the patient one began first and is still there."""
+def a_silent_broker_times_out():
+    """The command gives up within seconds, while an earlier one with a longer timeout is still waiting."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
         address = "127.0.0.1:%d" % silent.getsockname()[1]
         patient = subprocess.Popen([PROGRAM, "cluster", "ping", "-b", address, "-X", "request.timeout.ms=60000"],
@@ -587,8 +587,8 @@ def an_unreachable_broker_is_named():
     penstock("topics", "list", "-b", "127.0.0.1:http", status=2)
 
 
-def a_broker_far_away_is_reached():
-    """Each way takes longer than the first attempt waits."""
+def a_broker_with_high_latency_is_reached():
+    """The delay in each direction exceeds the timeout of the first attempt."""
     host, port = BOOTSTRAP.split(",")[0].rsplit(":", 1)
 
     def carry(source, target):
@@ -607,7 +607,7 @@ def a_broker_far_away_is_reached():
         assert b"responded" in penstock("cluster", "ping", "-b", "127.0.0.1:%d" % server.getsockname()[1])
 
 
-def what_other_tools_call_it_is_explained():
+def the_syntax_of_other_tools_gets_a_hint():
     assert b"penstock consume" in penstock("-C", "-t", "x", status=2)
     assert b"topics" in penstock("topic", "list", status=2)
     name = topic("words")
@@ -617,7 +617,7 @@ def what_other_tools_call_it_is_explained():
     assert b"topics describe" in penstock("consume", PREFIX + "missing", "-e", status=1)
 
 
-def a_transaction_is_there_whole_or_not_at_all():
+def a_transaction_is_atomic():
     if "EndTxn" not in [api["name"] for api in objects("cluster", "api-versions")]:
         return
     name = topic("transaction", 1, "-c", "max.message.bytes=1000")
@@ -647,7 +647,7 @@ def an_interrupted_producer_delivers_what_it_has_read():
 
 
 def lasting_port():
-    """Below the range of ports the system gives away, so that it is still free when the broker comes back."""
+    """Returns a port below the ephemeral range, so that it is still free when the broker restarts."""
     with open("/proc/sys/net/ipv4/ip_local_port_range") as f:
         low = int(f.read().split()[0])
     while True:
@@ -682,21 +682,21 @@ def a_broker_that_goes_away_is_waited_for():
 try:
     run(lines_come_out_as_they_went_in, every_byte_passes_in_every_codec, keys_nulls_and_headers_are_kept_apart,
         what_consume_prints_produce_reads, text_from_windows_is_text, a_backup_in_json_is_put_back_byte_for_byte,
-        a_line_that_is_no_record_is_refused,
+        an_invalid_json_line_is_rejected,
         a_length_before_each_record_makes_binary_output_readable, files_are_records_and_a_dash_is_standard_input,
         times_choose_where_to_begin_and_to_end,
-        a_time_is_no_number_of_seconds, a_reader_that_deletion_overtakes_goes_on_at_what_is_left, partitions_are_chosen_by_number,
+        a_time_in_seconds_is_rejected, a_consumer_continues_at_the_log_start_after_deletion, partitions_are_chosen_by_number,
         a_consumer_prints_what_arrives_until_it_is_interrupted, progress_is_shown_on_a_terminal_only,
-        a_group_goes_on_where_it_has_committed,
-        a_group_does_not_commit_what_nobody_could_read, a_group_commits_what_its_reader_has_read,
+        a_group_resumes_at_its_committed_offsets,
+        a_group_does_not_commit_unwritten_records, a_group_commits_what_its_reader_has_read,
         a_reader_at_a_socket_loses_nothing_either,
-        a_name_that_is_not_there_is_told, offsets_of_a_group_are_reset_only_when_told_to, topics_live_and_die,
-        settings_are_described_and_changed, offsets_are_shown_found_and_cut_off, the_cluster_answers, load_is_measured,
+        a_missing_topic_is_reported, group_offsets_are_reset_only_with_execute, topics_are_created_and_deleted,
+        settings_are_described_and_changed, offsets_are_listed_and_records_deleted, the_cluster_responds, load_is_measured,
         files_of_the_daemon_are_dumped, every_command_has_help_with_examples, a_wrong_command_line_ends_with_2_and_a_hint,
-        an_option_that_means_nothing_is_refused, slips_are_guessed_and_help_is_found,
-        completion_asks_the_broker_of_the_line,
-        a_broker_that_does_not_answer_is_given_up, an_unreachable_broker_is_named, a_broker_far_away_is_reached, what_other_tools_call_it_is_explained,
-        a_transaction_is_there_whole_or_not_at_all, an_interrupted_producer_delivers_what_it_has_read, a_broker_that_goes_away_is_waited_for)
+        an_inapplicable_flag_is_rejected, typos_get_a_suggestion,
+        completion_uses_the_broker_on_the_command_line,
+        a_silent_broker_times_out, an_unreachable_broker_is_named, a_broker_with_high_latency_is_reached, the_syntax_of_other_tools_gets_a_hint,
+        a_transaction_is_atomic, an_interrupted_producer_delivers_what_it_has_read, a_broker_that_goes_away_is_waited_for)
     if broker:
         broker.stop()
 finally:

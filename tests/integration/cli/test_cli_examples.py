@@ -1,10 +1,10 @@
-"""Every example of every help text, and of the manual pages that quote them, does what it says when it is typed."""
+"""Runs every example in the help texts, which the manual pages quote, and checks its effect."""
 import os, re, signal, subprocess
 
 from penstock import ROOT, BUILD, TMP, Broker, run, wait_for
 
 SECONDS = 120
-PLACE = os.path.join(TMP, "place")  # where the user stands
+PLACE = os.path.join(TMP, "place")  # the user's working directory
 broker = Broker("examples", ["group.initial.rebalance.delay.ms=0", "super.users=User:ANONYMOUS",
                              "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]).start()
 ADDRESS = "127.0.0.1:%d" % broker.port
@@ -24,7 +24,7 @@ def output(line):
 
 
 def here(line):
-    """The example with our broker, our directory, and as little data as a test has time for."""
+    """Adapts an example to the test's broker and directory, and reduces its data."""
     line = line.replace("127.0.0.1:9092", ADDRESS).replace("/var/lib/penstock", broker.dir)
     return re.sub(r" -n \d+", " -n 50", line)
 
@@ -36,7 +36,7 @@ def examples(text):
 
 
 def try_reader(line):
-    """A reader without an end prints what comes, and ends when it is told to."""
+    """A consumer without -e prints new records until it is signalled."""
     process = shell("exec " + line)
     try:
         os.set_blocking(process.stdout.fileno(), False)
@@ -57,7 +57,7 @@ def try_reader(line):
 
 
 def prepare():
-    """What a user has who reads the help."""
+    """Creates what the examples assume to exist."""
     os.mkdir(PLACE)
     for program in "penstock", "penstockd":
         os.symlink(os.path.abspath(os.path.join(BUILD, program)), os.path.join(PLACE, program))
@@ -103,7 +103,7 @@ def recovery_without_a_broker():
 
 
 def the_daemons_examples():
-    """They would run for ever, so their settings are checked only."""
+    """These examples would run forever, so only their settings are checked."""
     with open(os.path.join(ROOT, "conf/man/penstockd.8")) as f:
         manual = re.findall(r"^\.Dl (penstockd .*)", f.read(), re.M)
     assert manual

@@ -1,4 +1,4 @@
-"""The command line with input as people write it, with hostile names, and where a log cannot be read to its end."""
+"""The command line with sloppy input, hostile names, and logs that cannot be read to the end."""
 import json, os, pty, subprocess
 from penstock import BUILD, TMP, Broker, run
 
@@ -23,14 +23,14 @@ def login(user="root", password="secret"):
 
 
 def penstock(*words, data="", status=0, user=()):
-    """Standard output and standard error."""
+    """Returns standard output and standard error."""
     done = subprocess.run([PROGRAM, *words, *login(*user)], input=data.encode(), capture_output=True, timeout=30)
     assert done.returncode == status, (words, done)
     return done.stdout.decode(), done.stderr.decode()
 
 
 def at_terminal(reply, *words, user=()):
-    """The exit status, and what the terminal shows."""
+    """Returns the exit status and the terminal's output."""
     keyboard, terminal = pty.openpty()
     os.write(keyboard, reply.encode() + b"\n")
     done = subprocess.run([PROGRAM, *words, *login(*user)], stdin=terminal, stderr=terminal, stdout=subprocess.DEVNULL, timeout=30)

@@ -1,6 +1,6 @@
 """What scripts rely on: the fields and types every command prints with -J, and the exit codes.
 
-Fields may be added; none may go or change its type."""
+Fields may be added, but none may be removed or change its type."""
 import json, os, subprocess
 
 from penstock import BUILD, Broker, run, wait_for
@@ -27,7 +27,7 @@ def shape(value):
 
 
 def holds(promised, found):
-    """Whether everything promised is there; "int|NoneType" promises one of the two."""
+    """Returns whether every expected field is present; "int|NoneType" accepts either type."""
     if isinstance(promised, dict):
         return isinstance(found, dict) and all(name in found and holds(inner, found[name]) for name, inner in promised.items())
     if isinstance(promised, list):
@@ -131,7 +131,7 @@ def exit_codes():
         penstock(*arguments, *away, status=1)  # no broker
         penstock(*arguments, "--no-such-option", status=2)
         penstock(*arguments, "-h")
-    for arguments in (["topics", "describe"], ["topics", "delete"], ["offsets"], ["du"]):  # some of it fails
+    for arguments in (["topics", "describe"], ["topics", "delete"], ["offsets"], ["du"]):  # a partial failure
         assert b"orders" in penstock(*arguments, "orders", "missing", status=1), arguments
         if arguments[-1] == "delete":
             penstock("topics", "create", "orders")

@@ -1,8 +1,8 @@
-"""The command line with secured brokers: settings in files, users, permissions, quotas."""
+"""The command line with secured brokers: settings in files, users, ACLs, quotas."""
 import json, pty, select, shlex, signal, termios
 from penstock import *
 
-# a handshake's thread may still hold memory of OpenSSL's when the program ends
+# a handshake's thread may still hold OpenSSL memory when the program exits
 os.environ["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":detect_leaks=0"
 PROGRAM = os.path.join(BUILD, "penstock")
 CERTS = os.path.join(TMP, "tls")
@@ -36,7 +36,7 @@ ssl.truststore.location=%s/ca.pem
 
 
 def penstock(*arguments, data="", status=0, environment=None):
-    """Standard output, or standard error where the run must fail."""
+    """Returns standard output, or standard error if the run is expected to fail."""
     result = subprocess.run([PROGRAM, *arguments], input=data.encode(), capture_output=True, timeout=SECONDS,
                             env=dict(os.environ, **(environment or {})))
     out, errors = result.stdout.decode(), result.stderr.decode()
@@ -70,7 +70,7 @@ def a_sloppy_file_reads_like_a_clean_one():
     assert penstock("topics", "list", "-q", "-F", write("sloppy.properties", sloppy)) == "orders\n"
 
 
-def the_line_counts_more_than_the_file():
+def flags_override_the_file():
     wrong = write("wrong.properties", "bootstrap.servers=127.0.0.1:1\nsasl.password=wrong\nauto.offset.reset=earliest\n")
     address = "127.0.0.1:%d" % broker.port_of("USERS")
     rest = [word for key in ("security.protocol=SASL_SSL", "sasl.mechanism=PLAIN", "sasl.username=root",
@@ -99,14 +99,14 @@ def a_bad_file_is_named_with_its_line():
 # ---- users ----
 
 def settings_of(user, password, mechanism="SCRAM-SHA-512"):
-    """What a user has who got a password."""
+    """Writes the client settings of a user with this password."""
     with open(ADMIN) as f:
         lines = [line for line in f.read().splitlines() if not line.startswith("sasl.")]
     return write(user + ".properties", "\n".join(lines + ["sasl.mechanism=" + mechanism, "sasl.username=" + user,
                                                           "sasl.password=" + password]))
 
 
-def logs_in(user, password, mechanism="SCRAM-SHA-512"):
+def authenticates(user, password, mechanism="SCRAM-SHA-512"):
     result = subprocess.run([PROGRAM, "cluster", "ping", "-q", "-F", settings_of(user, password, mechanism)],
                             capture_output=True, timeout=SECONDS)
     assert result.returncode == 0 or password.encode() not in result.stderr, result
@@ -115,23 +115,23 @@ def logs_in(user, password, mechanism="SCRAM-SHA-512"):
 
 def a_user_is_added_changed_and_deleted():
     assert penstock("users", "add", "alice", "-F", ADMIN, data="first = one\nmore\n") == "created alice\n"
-    assert logs_in("alice", "first = one") and logs_in("alice", "first = one", "SCRAM-SHA-256")
+    assert authenticates("alice", "first = one") and authenticates("alice", "first = one", "SCRAM-SHA-256")
     path = write("password", "second\r\n")
     assert objects("users", "add", "alice", "-F", ADMIN, "--password-file", path, "-i", "5000") == [{"user": "alice", "outcome": "changed"}]
-    assert not logs_in("alice", "first = one") and not logs_in("alice", "first = one", "SCRAM-SHA-256") and logs_in("alice", "second")
+    assert not authenticates("alice", "first = one") and not authenticates("alice", "first = one", "SCRAM-SHA-256") and authenticates("alice", "second")
     penstock("users", "add", "bob", "-F", ADMIN, "-m", "scram-sha-256".upper(), environment={"PENSTOCK_PASSWORD": "third"})
-    assert logs_in("bob", "third", "SCRAM-SHA-256") and not logs_in("bob", "third")
+    assert authenticates("bob", "third", "SCRAM-SHA-256") and not authenticates("bob", "third")
     assert objects("users", "list", "-F", ADMIN) == [
         {"user": "alice", "mechanisms": [{"mechanism": "SCRAM-SHA-256", "iterations": 5000}, {"mechanism": "SCRAM-SHA-512", "iterations": 5000}]},
         {"user": "bob", "mechanisms": [{"mechanism": "SCRAM-SHA-256", "iterations": 4096}]}]
     assert penstock("users", "list", "-q", "-F", ADMIN) == "alice\nbob\n"
     assert penstock("users", "delete", "alice", "bob", "-F", ADMIN) == "deleted alice\ndeleted bob\n"
-    assert not logs_in("alice", "second") and penstock("users", "list", "-F", ADMIN) == ""
+    assert not authenticates("alice", "second") and penstock("users", "list", "-F", ADMIN) == ""
     assert "no such user" in penstock("users", "delete", "alice", "-F", ADMIN, status=1)
 
 
 def a_terminal_asks_twice_and_shows_nothing():
-    def answer(*lines):
+    def type_at_prompts(*lines):
         terminal, other = pty.openpty()
         process = subprocess.Popen([PROGRAM, "users", "add", "carol", "-F", ADMIN], stdin=other, stdout=other, stderr=other)
         seen = ""
@@ -149,20 +149,20 @@ def a_terminal_asks_twice_and_shows_nothing():
         try:
             while chunk := os.read(terminal, 1000):
                 seen += chunk.decode()
-        except OSError:  # nobody has the other side open
+        except OSError:  # the other side is closed
             pass
         os.close(terminal)
         assert is_shown and "secret" not in seen, seen
         return code, seen
-    code, seen = answer(("New password of carol: ", b"secret 1\n"), ("Once more: ", b"secret 1\n"))
-    assert code == 0 and "created carol" in seen and logs_in("carol", "secret 1"), seen
-    code, seen = answer(("New password of carol: ", b"secret 2\n"), ("Once more: ", b"secret 3\n"))
-    assert code == 1 and "different" in seen and logs_in("carol", "secret 1"), seen
-    code, seen = answer(("New password of carol: ", None))
+    code, seen = type_at_prompts(("New password of carol: ", b"secret 1\n"), ("Once more: ", b"secret 1\n"))
+    assert code == 0 and "created carol" in seen and authenticates("carol", "secret 1"), seen
+    code, seen = type_at_prompts(("New password of carol: ", b"secret 2\n"), ("Once more: ", b"secret 3\n"))
+    assert code == 1 and "different" in seen and authenticates("carol", "secret 1"), seen
+    code, seen = type_at_prompts(("New password of carol: ", None))
     assert code == -signal.SIGINT, seen
 
 
-def what_could_never_log_in_is_refused():
+def unusable_credentials_are_rejected():
     for name, why in (("User:alice", "alice alone"), ("*", "not a valid"), ("", "not a valid"), ("\u00e4", "ASCII")):
         assert why in penstock("users", "add", name, "-F", ADMIN, data="x", status=2), name
     for data, why in (("", "no password"), ("\n", "empty"), (" x\n", "blank"), ("x ", "blank")):
@@ -196,9 +196,9 @@ def a_data_directory_gets_users_before_its_first_start():
         early.kill()
 
 
-# ---- permissions ----
+# ---- ACLs ----
 
-def who_is_allowed_may_and_others_may_not():
+def acls_allow_and_deny_access():
     penstock("users", "add", "alice", "-F", ADMIN, data="secret")
     alice = settings_of("alice", "secret")
     read = ["consume", "orders", "-o", "beginning", "-e", "-F", alice]
@@ -234,7 +234,7 @@ def what_list_prints_can_be_typed_again():
     assert penstock("acls", "list", "-F", ADMIN).splitlines() == lines
 
 
-def permissions_without_a_meaning_are_refused():
+def meaningless_acls_are_rejected():
     for words, why in ((["alice", "red", "topic", "x"], "describe-configs"), (["alice", "read", "tpic", "x"], "transactional-id"),
                        (["alice", "read", "topic"], "which topic"), (["alice", "write", "group", "x"], "only for"),
                        (["alice", "read", "topic", "x*"], "--prefix x"), (["alice", "describe", "cluster", "x"], "no name"),
@@ -284,10 +284,10 @@ def bash_completes_users_permissions_and_quotas():
 
 
 try:
-    run(settings_come_from_a_file, a_sloppy_file_reads_like_a_clean_one, the_line_counts_more_than_the_file,
+    run(settings_come_from_a_file, a_sloppy_file_reads_like_a_clean_one, flags_override_the_file,
         a_bad_file_is_named_with_its_line, a_user_is_added_changed_and_deleted, a_terminal_asks_twice_and_shows_nothing,
-        what_could_never_log_in_is_refused, a_data_directory_gets_users_before_its_first_start,
-        who_is_allowed_may_and_others_may_not, what_list_prints_can_be_typed_again, permissions_without_a_meaning_are_refused,
+        unusable_credentials_are_rejected, a_data_directory_gets_users_before_its_first_start,
+        acls_allow_and_deny_access, what_list_prints_can_be_typed_again, meaningless_acls_are_rejected,
         quotas_are_set_listed_and_deleted, bash_completes_users_permissions_and_quotas)
 finally:
     broker.kill()

@@ -1,4 +1,4 @@
-"""penstock cluster status, of a broker alone; tests/cluster has clusters in which something is wrong."""
+"""penstock cluster status with a standalone broker. tests/cluster covers unhealthy clusters."""
 import json
 import os
 import subprocess
@@ -17,7 +17,7 @@ def all_is_well() -> None:
     assert code == 0 and "all is well: 1 topics, 3 partitions" in text, text
 
 
-def programs_get_an_object_a_line() -> None:
+def json_has_one_object_per_line() -> None:
     code, text = status("-J")
     assert code == 0
     controller, node = (json.loads(line) for line in text.splitlines())
@@ -28,4 +28,4 @@ def programs_get_an_object_a_line() -> None:
 
 broker = Broker(settings=["node.id=7", "penstock.http.listener="]).start()
 broker.client().create_topic("orders", 3)
-run(all_is_well, programs_get_an_object_a_line)
+run(all_is_well, json_has_one_object_per_line)

@@ -1,9 +1,9 @@
-"""What `penstock doctor` finds where a client cannot work, and the way to a safe broker as a newcomer types it."""
+"""The diagnoses of `penstock doctor`, and the commands with which a new user secures a broker."""
 import json, ssl, threading
 import rooms
 from penstock import *
 
-# a handshake's thread may still hold memory of OpenSSL's when the program ends
+# a handshake's thread may still hold OpenSSL memory when the program exits
 os.environ["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":detect_leaks=0"
 PROGRAM = os.path.join(BUILD, "penstock")
 CERTS, FOREIGN = os.path.join(TMP, "tls"), os.path.join(TMP, "foreign")
@@ -13,7 +13,7 @@ for folder, hosts in ((CERTS, "localhost,127.0.0.1"), (FOREIGN, "kafka.example")
 
 
 def make_expired():
-    """A broker's certificate that ended yesterday."""
+    """Creates a broker certificate that expired yesterday."""
     path = os.path.join(CERTS, "old.pem")
     extensions = os.path.join(CERTS, "old.ext")
     with open(extensions, "w") as f:
@@ -46,7 +46,7 @@ def login(user, password="secret"):
 
 
 def doctor(where, *settings, words=(), status=0):
-    """Every step with what was said of it; only the last ones may have failed."""
+    """Returns every step with its message. Only the last steps may have failed."""
     address = where if ":" in where else "127.0.0.1:%d" % broker.port_of(where)
     command = [PROGRAM, "doctor", "-J", "-b", address, *words] + [word for pair in settings for word in ("-X", pair)]
     result = subprocess.run(command, capture_output=True, text=True, timeout=SECONDS)
@@ -66,7 +66,7 @@ def expect(found, step, *parts):
     assert found[0] == step and all(part in found[1] for part in parts), found
 
 
-def a_client_that_works_is_told_so():
+def a_working_client_passes_every_step():
     secured = ["security.protocol=SASL_SSL", TRUST, *login("root")]
     steps = [step["step"] for step in doctor("BOTH", *secured)]
     assert steps == ["settings", "name", "port", "protocol", "certificate", "login", "versions", "advertised", "permission"], steps
@@ -74,7 +74,7 @@ def a_client_that_works_is_told_so():
     expect(failure("BOTH", *secured, words=["missing"]), "permission", "missing")
 
 
-def both_sides_must_mean_the_same():
+def a_protocol_mismatch_is_reported():
     expect(failure("TLS"), "protocol", "security.protocol=SSL, not PLAINTEXT")
     expect(failure("OPEN", "security.protocol=SSL"), "protocol", "not encrypted", "security.protocol=PLAINTEXT, not SSL")
     expect(failure("LOGIN"), "protocol", "security.protocol=SASL_PLAINTEXT", "SCRAM-SHA-512")
@@ -84,12 +84,12 @@ def both_sides_must_mean_the_same():
            "sasl.mechanism=PLAIN", "one of SCRAM-SHA-512")
 
 
-def certificates_are_told_apart():
+def certificate_errors_are_distinguished():
     expect(failure("TLS", "security.protocol=SSL"), "certificate", "ssl.truststore.location")
     expect(failure("OTHER", "security.protocol=SSL", "ssl.truststore.location=%s/ca.pem" % FOREIGN), "certificate", "kafka.example",
            "127.0.0.1", "--host")
     expect(failure("STRICT", "security.protocol=SSL", TRUST), "certificate", "ssl.keystore.location", "--client")
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)  # a broker would warn, and serve it all the same
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)  # a broker would warn, but serve it anyway
     context.load_cert_chain(make_expired())
     with socket.create_server(("127.0.0.1", 0)) as server:
         def serve():
@@ -106,19 +106,19 @@ def certificates_are_told_apart():
     expect(found, "certificate", "expired", "--replace")
 
 
-def a_wrong_password_is_told_and_not_shown():
+def a_wrong_password_is_reported_but_not_shown():
     for user, password in (("root", "wr0ng"), ("nobody", "wr0ng")):
         found = failure("LOGIN", "security.protocol=SASL_PLAINTEXT", *login(user, password))
         expect(found, "login", user, "password")
         assert password not in found[1], found
 
 
-def who_may_see_nothing_is_told_how_to_get_permission():
+def a_user_without_acls_gets_advice():
     expect(failure("LOGIN", "security.protocol=SASL_PLAINTEXT", *login("alice")), "permission", "penstock acls allow alice read topic")
     expect(failure("LOGIN", "security.protocol=SASL_PLAINTEXT", *login("alice"), words=["orders"]), "permission", "alice read topic orders")
 
 
-def what_is_no_broker_is_told_apart():
+def a_port_without_a_broker_is_reported():
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
         threading.Thread(target=lambda: [server.accept()[0].close() for _ in range(3)], daemon=True).start()
@@ -164,8 +164,8 @@ stat -c '%a' safe/admin.properties safe/broker.pem safe/ca-key.pem
 """
 
 
-def three_commands_make_a_safe_broker():
-    """In a network of its own, where the usual port is free and other addresses may be tried."""
+def three_commands_secure_a_broker():
+    """Runs in a network namespace, where the default port is free and extra addresses can be added."""
     if rooms.lacking():
         print("left out: " + rooms.lacking())
         return
@@ -179,8 +179,8 @@ def three_commands_make_a_safe_broker():
 
 
 try:
-    run(a_client_that_works_is_told_so, both_sides_must_mean_the_same, certificates_are_told_apart,
-        a_wrong_password_is_told_and_not_shown, who_may_see_nothing_is_told_how_to_get_permission, what_is_no_broker_is_told_apart,
-        the_first_user_is_made_once, three_commands_make_a_safe_broker)
+    run(a_working_client_passes_every_step, a_protocol_mismatch_is_reported, certificate_errors_are_distinguished,
+        a_wrong_password_is_reported_but_not_shown, a_user_without_acls_gets_advice, a_port_without_a_broker_is_reported,
+        the_first_user_is_made_once, three_commands_secure_a_broker)
 finally:
     broker.kill()

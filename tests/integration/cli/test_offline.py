@@ -1,6 +1,6 @@
-"""The commands that look at a data directory without a broker: dump --verify, recover --dry-run, du.
+"""The commands that read a data directory without a broker: dump --verify, recover --dry-run, du.
 
-They are right about what Apache Kafka left, find each damage, and a start of the daemon does what was foretold."""
+They accept Apache Kafka's files, find each kind of damage, and predict what a start of the daemon does."""
 import hashlib, json, os, subprocess, tarfile
 
 from penstock import ROOT, BUILD, TMP, Broker, run
@@ -10,7 +10,7 @@ SEGMENT = "00000000000000000000.log"
 
 
 def penstock(*arguments, status=0):
-    """Both streams of a run that must end with this status."""
+    """Returns both output streams of a run that must exit with this status."""
     result = subprocess.run([PROGRAM, *arguments], capture_output=True, text=True, timeout=300)
     assert result.returncode == status, "%s: status %d: %s%s" % (arguments, result.returncode, result.stdout[-2000:],
                                                                  result.stderr[-2000:])
@@ -35,7 +35,7 @@ def digest(directory):
         for name in sorted(names):
             path = os.path.join(folder, name)
             info = os.stat(path)
-            with open(path, "rb") as f:  # the beginning is enough: the rest of the indexes is 10 MB of nothing each
+            with open(path, "rb") as f:  # the beginning is enough: each index ends in 10 MB of zeros
                 total.update(("%s %d %d " % (path, info.st_size, info.st_mtime_ns)).encode() + f.read(1 << 16))
     return total.digest()
 
@@ -46,7 +46,7 @@ def change(path, position, data):
         f.write(data)
 
 
-def what_kafka_left_is_well():
+def kafkas_files_have_no_problems():
     for name in ("clean", "killed"):
         data = unpack(name)
         before = digest(data)
@@ -77,11 +77,11 @@ def each_damage_is_found_and_named():
     assert {line.split(": ")[1][len(data) + 1:] for line in lines[:-1]} == {name for name, _, _ in damages}, errors
 
 
-def a_start_does_what_was_foretold():
+def a_start_does_what_recover_predicted():
     data = unpack("killed")
     torn = os.path.join(data, "codec-none-0", SEGMENT)
     whole = os.path.getsize(torn)
-    change(torn, -3, b"xyz")  # the last batch does not pass any more
+    change(torn, -3, b"xyz")  # breaks the last batch's CRC
     found = {p["partition"]: p for p in objects("recover", "-n", data, status=1)}
     (action,) = [a for a in found["codec-none-0"]["actions"] if a.startswith("cut")]
     assert action.startswith("cut %s from %d to " % (SEGMENT, whole)), action
@@ -139,12 +139,12 @@ def du_counts_files_and_asks_brokers():
         broker.kill()
 
 
-def wrong_words_are_explained():
+def wrong_arguments_are_explained():
     assert "--dry-run" in penstock("recover", TMP, status=2)[1]
     assert "expected a data directory" in penstock("recover", "-n", os.path.join(ROOT, "common"), status=1)[1]
     assert "expected a data directory" in penstock("du", "-d", os.path.join(ROOT, "common"), status=1)[1]
     assert "/nowhere" in penstock("du", "-d", "/nowhere", status=1)[1]
 
 
-run(what_kafka_left_is_well, each_damage_is_found_and_named, a_start_does_what_was_foretold,
-    what_a_start_would_refuse_is_named, du_counts_files_and_asks_brokers, wrong_words_are_explained)
+run(kafkas_files_have_no_problems, each_damage_is_found_and_named, a_start_does_what_recover_predicted,
+    what_a_start_would_refuse_is_named, du_counts_files_and_asks_brokers, wrong_arguments_are_explained)

@@ -1,4 +1,4 @@
-"""penstock cluster promote: what it refuses, that a trial changes nothing, and what it makes.
+"""penstock cluster promote: its preconditions, its dry run and its output.
 
 tests/cluster/test_promote.py gives the result to real controllers."""
 import json
@@ -38,7 +38,7 @@ def an_unclean_stop_is_refused() -> None:
 
 
 def options_do_not_make_it_join() -> None:
-    """The directory keeps its promises: the broker stays alone, whatever its options say, and serves."""
+    """The data directory decides: the broker stays standalone and serves clients, whatever its options say."""
     with socket.socket() as nobody:
         nobody.bind(("127.0.0.1", 0))
         alone = broker.settings
@@ -50,7 +50,7 @@ def options_do_not_make_it_join() -> None:
         broker.settings = alone
 
 
-def a_trial_changes_nothing() -> None:
+def a_dry_run_changes_nothing() -> None:
     before = files(broker.dir)
     code, text, complaint = promote("--dry-run", "--controllers", "ctl:9093", broker.dir)
     assert code == 0, complaint
@@ -58,7 +58,7 @@ def a_trial_changes_nothing() -> None:
     assert files(broker.dir) == before
 
 
-def the_metadata_becomes_what_controllers_begin_with() -> None:
+def the_metadata_becomes_the_bootstrap_checkpoint() -> None:
     code, text, complaint = promote("-J", broker.dir)
     assert code == 0, complaint
     said = json.loads(text)
@@ -69,7 +69,7 @@ def the_metadata_becomes_what_controllers_begin_with() -> None:
     assert os.path.isdir(said["kept"])
 
 
-def it_does_not_start_alone_any_more() -> None:
+def a_promoted_broker_does_not_start_standalone() -> None:
     done = subprocess.run(broker.command(), timeout=60, text=True, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT)
     assert done.returncode != 0 and "process.roles=broker" in done.stdout, done.stdout
@@ -81,5 +81,5 @@ broker = Broker(settings=["penstock.http.listener="]).start()
 with_topics = broker.client()
 with_topics.create_topic("orders", 3)
 with_topics.create_topic("logs")
-run(a_running_broker_is_left_alone, an_unclean_stop_is_refused, options_do_not_make_it_join, a_trial_changes_nothing,
-    the_metadata_becomes_what_controllers_begin_with, it_does_not_start_alone_any_more)
+run(a_running_broker_is_left_alone, an_unclean_stop_is_refused, options_do_not_make_it_join, a_dry_run_changes_nothing,
+    the_metadata_becomes_the_bootstrap_checkpoint, a_promoted_broker_does_not_start_standalone)

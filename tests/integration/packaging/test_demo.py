@@ -1,4 +1,4 @@
-"""`make demo` says what it does, brings everything back and leaves nothing behind."""
+"""`make demo` reports its steps, consumes what it produced, and leaves no files behind."""
 import os, re, subprocess
 
 from append_methods import can_map

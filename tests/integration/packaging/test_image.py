@@ -1,4 +1,4 @@
-"""The container images, unpacked and run as an engine would: read-only, with no rights, the start script of Testcontainers."""
+"""The container images, unpacked and run as an engine would: read-only, unprivileged, and from Testcontainers' start script."""
 import importlib.util, json, os, socket, subprocess, sys, tarfile, tempfile
 
 import rooms
@@ -28,7 +28,7 @@ TESTCONTAINERS = {
 
 class Image:
     def __init__(self, tag):
-        """Unpacks it by Docker's manifest, and compares that with the OCI layout's."""
+        """Unpacks the image by Docker's manifest, and compares that manifest with the OCI layout's."""
         with tarfile.open(ARCHIVE) as archive:
             read = lambda name: json.load(archive.extractfile(name))
             manifest = next(image for image in read("manifest.json") if "penstock:" + tag in image["RepoTags"])
@@ -43,7 +43,7 @@ class Image:
             for name in manifest["Layers"]:
                 with tarfile.open(fileobj=archive.extractfile(name), mode="r:gz") as layer:
                     layer.extractall(self.folder, numeric_owner=True)
-        # engines make these
+        # container engines create these
         for name in ("dev", "proc"):
             os.makedirs(os.path.join(self.folder, name), exist_ok=True)
         with open(self.folder + "/etc/hosts", "w") as f:
@@ -170,7 +170,7 @@ def the_shipped_compose_files_work():
     assert "hello\n" in out and "denied\n" in out and "warning:" not in out, out
 
 
-def a_topic_of_an_overlays_lower_layer_can_be_made_again():
+def a_topic_in_an_overlays_lower_layer_can_be_recreated():
     with open("/proc/filesystems") as f:
         if "overlay" not in f.read():
             print("no overlayfs")
@@ -219,7 +219,7 @@ cat $ROOT/tmp/out # which says it once, as Testcontainers counts
     assert "hello\n" in out and out.count("Transitioning from RECOVERY to RUNNING") == 2, out
 
 
-def kubernetes_runs_the_image_as_it_wants_to_be_run():
+def the_kubernetes_manifest_matches_the_image():
     if importlib.util.find_spec("yaml") is None:
         print("no PyYAML: the manifest is not read")
         return
@@ -254,5 +254,5 @@ if missing or not os.path.exists(os.path.join(BUILD, "static/penstockd")):
     sys.exit(77)
 run(make, the_daemon_serves_in_an_image_of_a_few_megabytes, a_mounted_file_overrides_the_values_of_the_image,
     any_user_keeps_data_on_the_volumes_of_other_images, listeners_follow_the_advertised_ones, the_shipped_compose_files_work,
-    a_topic_of_an_overlays_lower_layer_can_be_made_again, testcontainers_starts_it_as_apache_kafka,
-    kubernetes_runs_the_image_as_it_wants_to_be_run)
+    a_topic_in_an_overlays_lower_layer_can_be_recreated, testcontainers_starts_it_as_apache_kafka,
+    the_kubernetes_manifest_matches_the_image)

@@ -1,4 +1,4 @@
-"""What `make install` leaves is whole and works: programs, library, manuals, completion; and so does the manual's C example."""
+"""`make install` installs working programs, library, manuals and completion, and the manual's C example works."""
 import glob, os, re, shutil, subprocess
 
 from penstock import ROOT, BUILD, TMP, Broker, run
@@ -106,7 +106,7 @@ def the_unit_starts_what_was_installed():
     assert not complaints, complaints
 
 
-def manuals_say_all_that_the_programs_say():
+def manuals_list_every_option_and_command():
     daemon = read(TREE, "usr/share/man/man8/penstockd.8")
     keys = re.findall(r"^#([a-z][\w.]+)=", output(os.path.join(TREE, "usr/sbin/penstockd"), "--sample-config"), re.M)
     assert len(keys) > 50, keys
@@ -165,7 +165,7 @@ def the_installed_library_works():
 def the_c_example_works(source, port):
     assert len(source.splitlines()) <= 30, "it is to be read by people in a hurry"
     path = os.path.join(TMP, "greet")
-    # a name that the library's sources use as well: it is the program's own
+    # the library uses this name internally, which must not clash with the program's
     source = source.replace("127.0.0.1:9092", "127.0.0.1:%d" % port) + "void arena_alloc(void);\nvoid arena_alloc(void) {}\n"
     with open(path + ".c", "w") as f:
         f.write(source)
@@ -191,5 +191,5 @@ def the_c_example_works(source, port):
 
 run(the_tree_has_every_file_and_no_other, a_second_installation_keeps_the_configuration,
     uninstalling_leaves_the_configuration_alone, the_unit_starts_what_was_installed,
-    manuals_say_all_that_the_programs_say, bash_completes_commands_options_and_topics,
+    manuals_list_every_option_and_command, bash_completes_commands_options_and_topics,
     the_installed_library_works)

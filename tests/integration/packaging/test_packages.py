@@ -1,6 +1,6 @@
-"""The packages: installed, upgraded, removed and purged in a copy of this system that forgets all of it.
+"""Installs, upgrades, removes and purges the packages in a throwaway copy of this system.
 
-PENSTOCK_ROOT is another system to install into, such as mmdebstrap makes with the libraries that the packages need."""
+PENSTOCK_ROOT names another root to install into, such as one from mmdebstrap with the libraries that the packages need."""
 import functools, glob, os, shutil, subprocess, sys
 
 import rooms
@@ -13,7 +13,7 @@ CONFIGURATION = "/etc/penstock/penstock.properties"
 
 @functools.cache
 def make(version, target="deb-files"):
-    """The packages' paths."""
+    """Returns the packages' paths."""
     folder = os.path.join(TMP, target + version)
     environment = {k: v for k, v in os.environ.items() if not k.startswith("MAKE") and k != "MFLAGS"}
     subprocess.run(["make", "-s", target, "BUILD=" + os.path.relpath(BUILD, ROOT), "VERSION=" + version, "PACKAGES=" + folder],
@@ -21,7 +21,7 @@ def make(version, target="deb-files"):
     return sorted(glob.glob(folder + "/*.deb") + glob.glob(folder + "/*/*.rpm"))
 
 
-def the_packages_please_lintian():
+def the_packages_pass_lintian():
     first = make(VERSION)
     assert [os.path.basename(path).split("_")[0] for path in first] == ["libpenstock-dev", "libpenstock0", "penstock"], first
     if shutil.which("lintian") is None:
@@ -31,8 +31,8 @@ def the_packages_please_lintian():
 
 
 def copy_of_the_system():
-    """Writes go to a folder of ours; /run is empty, so that no script finds this machine's service manager.  What dpkg knows is
-    copied, for this machine may install something meanwhile."""
+    """Writes go to a scratch folder. /run is empty, so that no script finds this machine's service manager. dpkg's database is
+    copied, because this machine may install something meanwhile."""
     for name in ("changes", "work", "root"):
         os.makedirs(os.path.join(TMP, name))
     subprocess.run(["cp", "-a", os.path.join(SYSTEM, "var/lib/dpkg"), TMP], check=True)
@@ -85,7 +85,7 @@ inside dpkg-query -W penstock libpenstock0
         assert line in out.splitlines(), (line, out)
 
 
-def only_a_purge_takes_the_configuration_and_nothing_takes_data(room):
+def only_a_purge_removes_the_configuration_and_data_always_stays(room):
     out = room.run("""
 inside dpkg --remove penstock libpenstock-dev libpenstock0
 ! inside which penstockd penstock
@@ -119,19 +119,19 @@ inside rpm --erase penstock
 if os.path.basename(os.path.normpath(BUILD)) in ("asan", "tsan", "fuzz") or shutil.which("dpkg-shlibdeps") is None:
     print("packages are made by Debian's tools, of a release")
     sys.exit(77)
-tests = [the_packages_please_lintian]
+tests = [the_packages_pass_lintian]
 missing = rooms.lacking() or (None if shutil.which("systemd-sysusers") or SYSTEM != "/" else "no systemd-sysusers")
 if not missing:
     room = copy_of_the_system()
     try:
         room.run("true")
-    except AssertionError as error:  # within a container, perhaps, whose root cannot be copied so
+    except AssertionError as error:  # for example in a container whose root cannot be overlaid
         missing = str(error).strip().splitlines()[-1]
 if missing:
     print("not installed:", missing)
 else:
     for test in (an_installed_daemon_serves_this_machine, an_upgrade_keeps_what_the_administrator_wrote,
-                 only_a_purge_takes_the_configuration_and_nothing_takes_data, rpm_installs_the_same):
+                 only_a_purge_removes_the_configuration_and_data_always_stays, rpm_installs_the_same):
         step = lambda test=test: test(room)
         step.__name__ = test.__name__
         tests.append(step)

@@ -7,7 +7,7 @@ from penstock import *
 DAEMON = os.path.join(BUILD, "penstockd")
 
 
-def readiness_is_told_to_the_service_manager():
+def readiness_is_reported_to_the_service_manager():
     path = os.path.join(TMP, "notify.socket")
     manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
     manager.bind(path)
@@ -15,21 +15,21 @@ def readiness_is_told_to_the_service_manager():
     broker = Broker("notify", environment={"NOTIFY_SOCKET": path}).start()
     try:
         assert manager.recv(4096) == b"READY=1\nSTATUS=Serving"
-        broker.client().api_versions()  # and it is true
+        broker.client().api_versions()  # the broker really is ready
         broker.stop()
         assert manager.recv(4096) == b"STOPPING=1"
     finally:
         broker.kill()
 
 
-def ask(address, path):
+def http_get(address, path):
     connection = http.client.HTTPConnection(address, timeout=60)
     connection.request("GET", path)
-    answer = connection.getresponse()
-    return answer.status, answer.read().decode()
+    response = connection.getresponse()
+    return response.status, response.read().decode()
 
 
-def a_recovery_says_how_far_it_is_and_clients_wait():
+def recovery_reports_progress_and_clients_wait():
     path = os.path.join(TMP, "recovery.socket")
     manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
     manager.bind(path)
@@ -49,17 +49,17 @@ def a_recovery_says_how_far_it_is_and_clients_wait():
                                           broker.text()), "progress", 60)
         assert int(line[1]) > 2 * 100000 and int(line[2]) > 100000, line[0]
         client = Client(port, 60)
-        client.send(18, 0, b"")  # answered in its time
+        client.send(18, 0, b"")  # the response comes after recovery
         address = re.findall(r"http.listening address=(\S+)", broker.text())[-1]
-        assert ask(address, "/health/live") == (200, "ok\n")
-        assert ask(address, "/health/ready") == (503, "recovering, 66 %\n")
-        assert ask(address, "/metrics")[0] == 503
+        assert http_get(address, "/health/live") == (200, "ok\n")
+        assert http_get(address, "/health/ready") == (503, "recovering, 66 %\n")
+        assert http_get(address, "/metrics")[0] == 503
         assert re.match(rb"STATUS=Opening the logs: \d of 3 partitions; 0 of 0 MB verified$", manager.recv(4096))
     finally:
         broker.work()
         starting.join()
     client.receive()
-    assert ask(address, "/health/ready") == (200, "ok\n")
+    assert http_get(address, "/health/ready") == (200, "ok\n")
     while not (told := manager.recv(4096)).startswith(b"READY=1"):
         assert told.startswith(b"STATUS=Opening"), told
     assert client.fetch("t", 0, 1)[0] == 0
@@ -71,7 +71,7 @@ def write(path, **options):
         f.writelines("%s=%s\n" % (key.replace("_", "."), value) for key, value in options.items())
 
 
-def sighup_takes_over_what_may_change():
+def sighup_applies_reloadable_options():
     path = os.path.join(TMP, "reload.properties")
     broker = Broker("reload", wrapper=[])
     command = broker.command
@@ -132,13 +132,13 @@ def the_unit_keeps_its_data_where_the_file_says():
     broker.command = lambda port=0: command.split()
     broker.start().stop()
     assert os.path.exists(os.path.join(chosen, "meta.properties")), broker.text()
-    if os.geteuid() != 0:  # root's data are in /var/lib/penstock anyway
+    if os.geteuid() != 0:  # root's data is in /var/lib/penstock anyway
         write(os.path.join(folder, "penstock.properties"), listeners="PLAINTEXT://127.0.0.1:0")
         broker.start().stop()
         assert os.path.exists(os.path.join(folder, "meta.properties")), broker.text()
 
 
-def a_line_of_the_file_that_does_not_count_is_told():
+def an_overridden_line_of_the_file_causes_a_warning():
     path = os.path.join(TMP, "hidden.properties")
     write(path, log_dirs="/one", node_id=4, broker_id=5)
     result = checked("-c", path, "--set", "log.dirs=/two", "--set", "node.id=4")
@@ -168,7 +168,7 @@ def help_has_examples_and_every_exit_status():
     assert broken.returncode == 1 and DAEMON + ": a file, not a directory" in broken.stderr, broken.stderr
 
 
-run(readiness_is_told_to_the_service_manager, a_recovery_says_how_far_it_is_and_clients_wait, sighup_takes_over_what_may_change,
+run(readiness_is_reported_to_the_service_manager, recovery_reports_progress_and_clients_wait, sighup_applies_reloadable_options,
     the_check_refuses_what_the_start_refuses, the_unit_keeps_its_data_where_the_file_says,
-    a_line_of_the_file_that_does_not_count_is_told, output_that_cannot_be_written_is_a_failure,
+    an_overridden_line_of_the_file_causes_a_warning, output_that_cannot_be_written_is_a_failure,
     help_has_examples_and_every_exit_status)

@@ -44,7 +44,7 @@ static void times_without_a_zone_are_utc_as_in_kafkas_tools(void **state)
     assert_int_equal(ms, 24 * 3600000);
 }
 
-static void what_is_no_time_is_refused(void **state)
+static void invalid_times_are_rejected(void **state)
 {
     static const char *const texts[] = {"",
                                         "-5",
@@ -98,7 +98,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(times_with_a_zone_are_the_same_everywhere),
         cmocka_unit_test(times_without_a_zone_are_utc_as_in_kafkas_tools),
-        cmocka_unit_test(what_is_no_time_is_refused),
+        cmocka_unit_test(invalid_times_are_rejected),
         cmocka_unit_test(durations_are_iso_8601),
     };
 
