@@ -8,9 +8,9 @@
 #include <stdlib.h>
 
 #define BATCH_BYTES_MIN 1048588  /* Kafka's default of max.message.bytes */
-#define BATCH_BYTES_MAX 16777216 /* with this a group has tens of thousands of members */
+#define BATCH_BYTES_MAX 16777216 /* enough for a group with tens of thousands of members */
 #define WAIT_MS_MAX     60000
-#define TASK_LANE       UINT64_MAX /* one at a time: workers have more to do */
+#define TASK_LANE       UINT64_MAX /* tasks run one at a time, because workers have other jobs */
 
 /* ---- tasks ---- */
 
@@ -107,17 +107,17 @@ struct coordinator_counts coordinator_count(const struct coordinator *coordinato
 
 /* ---- metadata ---- */
 
-/* To one thread: a new image, and which topics are gone. */
+/* Mail to one thread with a new image and the deleted topics. */
 struct image_update {
     struct mail mail;
     struct shard_thread *thread;
-    const struct metadata_image *image; /* held */
-    bool is_applied;                    /* the registry has it: slots may follow their partitions' leaders */
+    const struct metadata_image *image; /* a reference */
+    bool is_applied;                    /* the registry has applied the image, so slots may be assigned */
     uint32_t deleted_count;
-    struct str deleted[]; /* names of topics, in the same block */
+    struct str deleted[]; /* topic names, stored in the same allocation */
 };
 
-/* As many as there are partitions for this thread. */
+/* Creates one slot for each partition of this thread. */
 static void add_slots(struct shard_thread *thread, int32_t partition_count)
 {
     unsigned threads = thread->coordinator->settings.thread_count;
@@ -157,8 +157,8 @@ static void assign_slots(struct shard_thread *thread, const struct metadata_topi
     }
 }
 
-/* No shard works with an image from after its leader epoch.  Whatever it has written then refers to topics
- * that the next leader knows, too. */
+/* A shard never sees an image from after its leader epoch. So everything it writes refers to topics that
+ * the next leader also knows. */
 static void resign_slots(struct shard_thread *thread, const struct metadata_topic *topic)
 {
     for (uint32_t i = 0; topic != NULL && i < thread->slot_count; i++) {
@@ -195,7 +195,7 @@ static void take_update(struct mail *mail)
     free(update);
 }
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 static struct image_update *update_new(struct shard_thread *thread, const struct metadata_image *image,
                                        const struct metadata_delta *delta)
 {
@@ -236,7 +236,7 @@ static int64_t setting_of_topic(const struct coordinator *coordinator, const str
     return str_parse_i64(text, &value) ? value : otherwise;
 }
 
-/* The topic's max.message.bytes, which can be raised for very large groups. */
+/* Derived from the topic's max.message.bytes, which can be raised for very large groups. */
 static uint32_t batch_bytes_max(const struct coordinator *coordinator, const struct metadata_image *image)
 {
     const struct broker_options *options = coordinator->settings.options;
@@ -376,13 +376,13 @@ void coordinator_stop(struct coordinator *coordinator)
             slot_unload(thread->slots[k]);
             slot_cancel_commit(thread->slots[k]);
         }
-        mailbox_deliver(thread->box); /* late requests are refused: some of them hold partitions */
+        mailbox_deliver(thread->box); /* rejects late requests, some of which hold partitions */
         thread->started = false;
     }
 }
 
-/* Mail that came after the thread had ended: requests are refused, finished loads and image updates are
- * freed. */
+/* Delivers mail that arrived after the thread ended: requests are rejected, and finished loads and image
+ * updates are freed. */
 static void discard_mail(struct mail *mail)
 {
     mail->deliver(mail);

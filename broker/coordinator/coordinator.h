@@ -1,9 +1,9 @@
-/* A coordinator: the shards of its topic, the threads that own them, and the way in.
+/* A coordinator: the shards of its topic, the threads that own them, and the submission of requests.
  *
- * There is a shard for each partition that this node leads; requests for others get NOT_COORDINATOR.  A shard
- * belongs to one thread; requests reach it by mail.  A partition is read back by a worker first, and until
- * that is done its requests are refused with COORDINATOR_LOAD_IN_PROGRESS.  A shard whose records cannot be
- * written is thrown away and read back a second later. */
+ * Each partition that this broker leads has a shard; requests for other partitions get NOT_COORDINATOR. A
+ * shard belongs to one thread, and requests reach it by mail. A worker loads the partition first, and
+ * until then its requests get COORDINATOR_LOAD_IN_PROGRESS. A shard whose records cannot be written is
+ * discarded and reloaded a second later. */
 #ifndef PENSTOCK_BROKER_COORDINATOR_COORDINATOR_H
 #define PENSTOCK_BROKER_COORDINATOR_COORDINATOR_H
 
@@ -17,57 +17,58 @@ struct metadata;
 struct metadata_delta;
 struct registry;
 
-struct coordinator_settings { /* all borrowed for life */
+struct coordinator_settings { /* all pointers must outlive the coordinator */
     const struct shard_kind *kind;
-    const void *context; /* the kind's */
+    const void *context; /* passed to the shard kind */
     const struct clock *clock;
     const struct broker_options *options;
     struct registry *registry;
     struct workers *workers;
     unsigned thread_count;
-    bool has_others; /* other brokers, which lead partitions, too; without them all are led here */
+    bool has_others; /* false on a standalone broker, which leads every partition */
 };
 
-/* Starts the threads.  There are no shards before the first coordinator_image_changed.  PST_NOMEM, PST_IO. */
+/* Starts the threads. There are no shards before the first coordinator_image_changed. Fails with PST_NOMEM
+ * or PST_IO. */
 MUST_CHECK enum pst_status coordinator_start(const struct coordinator_settings *settings,
                                              struct coordinator **ret);
-/* Ends the threads; requests that wait in shards end with NOT_COORDINATOR.  Submitting is still allowed until
- * coordinator_free, but is refused. */
+/* Ends the threads. Requests that wait in shards fail with NOT_COORDINATOR. coordinator_submit may still
+ * be called until coordinator_free, but rejects every request. */
 void coordinator_stop(struct coordinator *coordinator);
-/* To be called after the workers have finished.  NULL is fine. */
+/* Call it after the workers have finished. Accepts NULL. */
 void coordinator_free(struct coordinator *coordinator);
 
-/* For metadata_subscribe_early; arg: the coordinator.  Shards get the image, and learn which topics are gone,
- * before any request that was checked against it. */
+/* The callback for metadata_subscribe_early; `arg` is the coordinator. Shards get the image and the
+ * deleted topics before any request that was checked against that image. */
 void coordinator_image_coming(void *arg, const struct metadata_image *image,
                               const struct metadata_delta *delta);
-/* Loads and unloads shards as the image says.  Thread: control, after the registry has applied the change.
- * delta NULL: everything is new. */
+/* Loads and unloads shards according to the image. The control thread calls it after the registry has
+ * applied the change. With a NULL delta, everything is new. */
 void coordinator_image_changed(struct coordinator *coordinator, const struct metadata_image *image,
                                const struct metadata_delta *delta);
 
-/* Partitions of its topic, 0 while there is none.  Any thread. */
+/* Returns the partition count of the coordinator's topic, or 0 if the topic does not exist. Any thread. */
 int32_t coordinator_partition_count(const struct coordinator *coordinator);
-/* The partition of a group or transactional id, by Kafka's rule (String.hashCode); -1 while there is no
- * topic.  Any thread. */
+/* Returns the partition of a group id or transactional id by Kafka's rule (String.hashCode), or -1 if the
+ * topic does not exist. Any thread. */
 int32_t coordinator_partition_of(const struct coordinator *coordinator, struct str id);
-/* The same for a topic that does not exist yet and will have so many partitions. */
+/* Like coordinator_partition_of, for a given partition count. The topic need not exist yet. */
 int32_t coordinator_partition_among(struct str id, int32_t partition_count);
-/* Runs the request on its shard; it ends with `sent`, on the shard's thread.  Any thread.  Other than
- * KAFKA_NONE: there is no topic (partition -1) or the coordinator has stopped, and `sent` will not be
- * called. */
+/* Runs the request on its shard, which finally calls `sent` on the shard's thread. Any thread. Returns an
+ * error, and never calls `sent`, if the topic does not exist (partition -1) or the coordinator has
+ * stopped. */
 MUST_CHECK int16_t coordinator_submit(struct coordinator *coordinator, int32_t partition,
                                       struct shard_request *request);
 
-/* What operators watch.  Any thread. */
+/* Figures for the metrics. Any thread may read them. */
 struct coordinator_counts {
     const char *topic;
-    struct duration_sums writes; /* of batches into the topic, until they are as safe as it asks for */
-    unsigned loading;            /* partitions that are being read back */
+    struct duration_sums writes; /* from the append of a batch until it is committed */
+    unsigned loading;            /* partitions that are being loaded */
 };
 struct coordinator_counts coordinator_count(const struct coordinator *coordinator);
 
-/* Java's String.hashCode of the UTF-16 form of a UTF-8 string. */
+/* Returns Java's String.hashCode of the UTF-16 form of a UTF-8 string. */
 int32_t java_string_hash(struct str s);
 
 #endif

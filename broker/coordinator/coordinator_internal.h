@@ -1,4 +1,4 @@
-/* What coordinator.c and slot.c share; everybody else includes coordinator.h. */
+/* Shared by coordinator.c, slot.c and slot_log.c. All other files include coordinator.h. */
 #ifndef PENSTOCK_BROKER_COORDINATOR_COORDINATOR_INTERNAL_H
 #define PENSTOCK_BROKER_COORDINATOR_COORDINATOR_INTERNAL_H
 
@@ -10,32 +10,33 @@
 
 struct metadata_partition;
 
-/* The wait for what a shard has written.  Owner: the slot's thread; while it is open, `promise`, `partition`
- * and `error` are others'. */
+/* The wait until a shard's writes are committed. The slot's thread owns it, except that other threads use
+ * the ack, `partition` and `error` while is_open is set. */
 struct slot_commit {
     struct partition_promise promise;
-    struct partition *partition; /* referenced */
+    struct partition *partition; /* a reference */
     int16_t error;
     struct mail ended;
-    uint64_t turn;    /* the shard's last before the wait */
-    int64_t asked_us; /* when the first of these writes began */
+    uint64_t turn;    /* the shard's last turn before the wait */
+    int64_t asked_us; /* when the first of the awaited writes began */
     bool is_open;
-    bool is_stale;    /* the shard is gone that wants to know */
-    bool is_synced;   /* of writes after that: the disk must have them */
-    int64_t begun_us; /* when the first of them began; 0: there were none */
+    bool is_stale;    /* the shard that started the wait is gone */
+    bool is_synced;   /* a write since the wait began needs a sync */
+    int64_t begun_us; /* when the first write since the wait began started; 0 if none */
 };
 
-/* A partition of the topic, whoever leads it.  Owner: its thread; `loading` lends `fresh` to a worker. */
+/* One partition of the topic, whichever broker leads it. Its thread owns it, but a worker owns `fresh`
+ * while `loading` is set. */
 struct slot {
     struct coordinator *coordinator;
     struct shard_thread *thread;
     int32_t partition;
-    int32_t leader_epoch; /* the newest we have heard of; -1: none */
-    bool is_led;          /* by this node, under leader_epoch: a shard is there, or will be */
-    struct shard *shard;  /* NULL: not loaded */
-    bool touched;         /* in this turn: something may wait in its outbox */
+    int32_t leader_epoch; /* the latest known epoch, or -1 */
+    bool is_led;          /* this broker leads in leader_epoch, so a shard is or will be loaded */
+    struct shard *shard;  /* NULL if not loaded */
+    bool touched;         /* used in this turn, so its outbox may need a flush */
     bool loading;
-    int64_t retry_ms; /* monotonic; not loaded before */
+    int64_t retry_ms; /* monotonic time before which it is not loaded */
     struct shard *fresh;
     enum pst_status load_status;
     _Atomic bool stop_loading;
@@ -44,7 +45,7 @@ struct slot {
     struct slot_commit commit;
 };
 
-/* A thread and its shards: partitions index, index + thread_count, ... */
+/* A thread and its shards, for the partitions index, index + thread_count, ... */
 struct shard_thread {
     struct coordinator *coordinator;
     unsigned index;
@@ -54,7 +55,7 @@ struct shard_thread {
     struct slot **slots;
     uint32_t slot_count;
     struct uuid topic_id;
-    const struct metadata_image *image; /* held */
+    const struct metadata_image *image; /* a reference */
     struct durations writes;
     bool started;
 };
@@ -63,7 +64,7 @@ struct coordinator {
     struct coordinator_settings settings;
     struct shard_env env;
     _Atomic int32_t partition_count;
-    _Atomic unsigned loading; /* slots */
+    _Atomic unsigned loading; /* number of slots being loaded */
     _Atomic bool stopping;
     struct shard_thread *threads;
 };
@@ -80,7 +81,7 @@ static inline int64_t coordinator_time_ms(const struct coordinator *coordinator)
 
 /* ---- slots ---- */
 
-/* NULL: the topic has no such partition.  Thread: the partition's. */
+/* Returns NULL if the topic has no such partition. Call it on the partition's thread. */
 static inline struct slot *coordinator_slot(const struct coordinator *coordinator, int32_t partition)
 {
     unsigned threads = coordinator->settings.thread_count;
@@ -90,31 +91,32 @@ static inline struct slot *coordinator_slot(const struct coordinator *coordinato
     return index < thread->slot_count ? thread->slots[index] : NULL;
 }
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct slot *slot_new(struct shard_thread *thread, int32_t partition);
-/* What the metadata says.  A new leader epoch ends what was there; an older one is ignored. */
+/* Applies the partition's state from the metadata. A new leader epoch starts a load if this broker leads;
+ * any other is ignored. */
 void slot_assign(struct slot *slot, const struct metadata_partition *assigned);
-/* Ends the shard if its leader epoch is over.  Due before slot_assign, which begins the next. */
+/* Unloads the shard if its leader epoch is over. Call it before slot_assign, which loads the next one. */
 void slot_resign(struct slot *slot, const struct metadata_partition *assigned);
-/* The partition is gone; another may come in its place. */
+/* Resets the slot after its partition was deleted. A new partition may take its place. */
 void slot_forget(struct slot *slot);
-/* KAFKA_NONE: slot->shard takes requests. */
+/* Returns KAFKA_NONE if slot->shard accepts requests, and otherwise the error for them. */
 int16_t slot_status(const struct slot *slot);
-/* The shard is no good any more: it is thrown away, and loaded again a second later. */
+/* Discards the shard as invalid. It is reloaded a second later. */
 void slot_fail(struct slot *slot, int16_t error);
-/* Writes what waits in the shard's outbox, which may end the shard. */
+/* Flushes the shard's outbox. A failure discards the shard. */
 void slot_flush(struct slot *slot);
-/* Runs the timers that are due, flushes, loads.  Returns when it must be served again. */
+/* Runs due timers, flushes, and starts a load if needed. Returns the time at which to call it again. */
 int64_t slot_serve(struct slot *slot, int64_t now_ms);
-/* Ends the shard and whoever waits in it. */
+/* Frees the shard and fails the requests that wait in it. */
 void slot_unload(struct slot *slot);
 
-/* After a flush: sees to it that the shard hears when what it has written is committed. */
+/* Call it after a flush. Arranges for the shard to be notified when its writes are committed. */
 void slot_await_commit(struct slot *slot);
-/* At the end: nobody will tell. */
+/* Cancels the wait at shutdown, when no commit will come. */
 void slot_cancel_commit(struct slot *slot);
 
-/* For struct shard_env; arg: the coordinator. */
+/* Callbacks for struct shard_env; `arg` is the coordinator. */
 bool slot_is_writable(void *arg, const struct shard *shard);
 int16_t slot_write(void *arg, struct shard *shard, uint8_t *batch, uint32_t size_bytes, uint32_t txn_guard);
 int16_t slot_write_marker(void *arg, struct shard *shard, const struct txn_marker *marker);

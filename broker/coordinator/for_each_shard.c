@@ -34,7 +34,7 @@ void coordinator_visit(struct coordinator *coordinator, void (*fn)(void *arg, st
 
         sem_init(&visit.done, 0, 0);
         if (coordinator_submit(coordinator, i, &visit.request) == KAFKA_NONE) {
-            while (sem_wait(&visit.done) != 0) /* a signal */
+            while (sem_wait(&visit.done) != 0) /* interrupted by a signal */
                 ;
         }
         sem_destroy(&visit.done);

@@ -1,6 +1,6 @@
 #include "broker/coordinator/coordinator.h"
 
-/* The next character; bytes that are not UTF-8 stand for themselves. */
+/* Decodes the next code point. A stray continuation byte stands for itself. */
 static uint32_t next_character(struct str *s)
 {
     uint32_t first = (uint8_t)s->at[0];

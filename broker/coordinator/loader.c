@@ -7,12 +7,12 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define LOAD_BYTES (4u << 20) /* read at a time; grows for a batch that is larger */
+#define LOAD_BYTES (4u << 20) /* per read; a larger batch is still read whole */
 
 struct loading {
     struct shard *shard;
     struct log *log;
-    int64_t offset; /* next to replay */
+    int64_t offset; /* the next offset to replay */
     int64_t end;
     struct buf bytes;
 };
@@ -35,7 +35,7 @@ static enum pst_status replay_shard_batch(struct loading *loading, const uint8_t
     return status == PST_EOF ? PST_OK : status;
 }
 
-/* Whole batches, as log_read gives them. */
+/* The buffer holds whole batches, as log_read returns them. */
 static enum pst_status replay_bytes(struct loading *loading)
 {
     struct str left = buf_view(&loading->bytes);
@@ -50,7 +50,7 @@ static enum pst_status replay_bytes(struct loading *loading)
         }
         if (!record_batch_crc_fits(left.at, info.size_bytes) &&
             log_suspect(loading->log, loading->offset, true))
-            return PST_CORRUPT; /* the load is tried again, and succeeds after the repair */
+            return PST_CORRUPT; /* the load is retried, and succeeds after the repair */
         status = replay_shard_batch(loading, (const uint8_t *)left.at, &info);
         if (status != PST_OK)
             return status;
@@ -90,7 +90,7 @@ static enum pst_status load_next(struct loading *loading)
     }
     if (status != PST_OK)
         return status;
-    if (slice.length_bytes == 0) { /* compaction has left nothing more */
+    if (slice.length_bytes == 0) { /* compaction has removed the rest */
         loading->offset = loading->end;
         return PST_OK;
     }

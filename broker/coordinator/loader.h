@@ -1,4 +1,4 @@
-/* Reads a partition of a coordinator's topic back into its shard. */
+/* Loads a partition of a coordinator's topic into its shard. */
 #ifndef PENSTOCK_BROKER_COORDINATOR_LOADER_H
 #define PENSTOCK_BROKER_COORDINATOR_LOADER_H
 
@@ -8,8 +8,9 @@
 
 struct log;
 
-/* Replays everything in the log, then shard_loaded.  Thread: a worker; blocks on the disk.  PST_CLOSED: *stop
- * was set meanwhile; PST_CORRUPT: a batch that fails its checks; PST_NOMEM, PST_IO, PST_OFFLINE. */
+/* Replays the whole log, then calls shard_loaded. Blocks on the disk; call it on a worker. Fails with
+ * PST_CLOSED if *stop is set meanwhile, PST_CORRUPT for an invalid batch, PST_NOMEM, PST_IO or
+ * PST_OFFLINE. */
 MUST_CHECK enum pst_status shard_load(struct shard *shard, struct log *log, const _Atomic bool *stop);
 
 #endif

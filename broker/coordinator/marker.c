@@ -1,6 +1,6 @@
 #include "broker/coordinator/marker.h"
 
-#define PATIENCE_US 30000000 /* for other replicas; then it is written again */
+#define PATIENCE_US 30000000 /* for followers; after that the marker is written again */
 
 enum append_outcome marker_write(struct partition *partition, const struct txn_marker *marker,
                                  const struct clock *clock, struct partition_promise *ret_promise)

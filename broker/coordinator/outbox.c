@@ -1,13 +1,13 @@
-/* What leaves a shard: records, then answers. */
+/* A shard's output: first its records, then its responses. */
 #include "broker/coordinator/shard_internal.h"
 
 #include "common/bug.h"
 #include "protocol/error_codes.h"
 #include "protocol/record_batch_builder.h"
 
-#define RECORDS_BYTES_MAX     (256u << 20) /* of one turn; shard_is_full has them written long before */
-#define RECORDS_BYTES_KEPT    (64u << 10)  /* between two turns: there are many shards */
-#define RECORD_OVERHEAD_BYTES 32u          /* at most, beside key and value, of a record in a batch */
+#define RECORDS_BYTES_MAX     (256u << 20) /* per turn; shard_is_full forces a flush long before */
+#define RECORDS_BYTES_KEPT    (64u << 10)  /* between turns; small because there are many shards */
+#define RECORD_OVERHEAD_BYTES 32u          /* upper bound per record, beyond key and value */
 #define LENGTH_NULL           UINT32_MAX
 
 /* ---- records ---- */
@@ -61,7 +61,8 @@ void shard_write(struct shard *shard, int16_t type, const struct message_schema 
     store_length(records, lengths_at + 4, value_schema == NULL ? LENGTH_NULL : records->length - value_at);
 }
 
-/* The most bytes that the operation at `at` takes in a batch; *ret_end: where the next one begins. */
+/* Returns an upper bound for the size in a batch of the operation at `at`. *ret_end is where the next
+ * operation starts. */
 static size_t operation_size(const struct buf *records, size_t at, size_t *ret_end)
 {
     size_t end = at + 4 + load_be32(records->at + at);
@@ -179,14 +180,14 @@ static int16_t write_records(struct shard *shard, size_t to)
     return write_outbox_batch(shard, 0);
 }
 
-/* An error of one producer, not of the shard. */
+/* Returns true for an error that concerns one producer, not the shard. */
 static bool is_fencing_error(int16_t error)
 {
     return error == KAFKA_INVALID_PRODUCER_EPOCH || error == KAFKA_INVALID_TXN_STATE ||
            error == KAFKA_TRANSACTION_COORDINATOR_FENCED;
 }
 
-/* What the request hears that has met the error: clients look for another coordinator, not for a leader. */
+/* Maps a write error for the client, which must look for a coordinator rather than a partition leader. */
 static int16_t error_for_request(int16_t error)
 {
     return error == KAFKA_NOT_LEADER_OR_FOLLOWER ? KAFKA_NOT_COORDINATOR : error;
@@ -228,7 +229,7 @@ int16_t shard_write_marker(struct shard *shard, const struct txn_marker *marker)
     return error_for_request(error);
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 void shard_answer(struct shard *shard, struct shard_request *request, const void *response)
 {
@@ -260,7 +261,7 @@ void outbox_send(struct shard *shard, uint64_t turn, int16_t error)
     }
 }
 
-/* ---- both ---- */
+/* ---- flushing ---- */
 
 bool shard_is_full(const struct shard *shard)
 {
@@ -273,7 +274,7 @@ void shard_fail(struct shard *shard, int16_t error)
         shard->failure = error;
 }
 
-/* Whether something has happened since the last flush. */
+/* Returns true if records or responses were added since the last flush. */
 static bool is_turn_used(const struct shard *shard)
 {
     return shard->records.length > 0 ||
@@ -298,6 +299,6 @@ int16_t shard_flush(struct shard *shard)
             shard->env->kind->committed(shard);
             shard_end_operation(shard);
         }
-    } while (is_turn_used(shard)); /* by `committed` */
+    } while (is_turn_used(shard)); /* the `committed` callback may have added more */
     return shard->failure;
 }

@@ -6,10 +6,10 @@
 
 #include <stdlib.h>
 
-/* Of one decoded record or one request.  As large as anything that could be written. */
+/* The limit for one decoded record or one request. It is as large as anything that could be written. */
 #define SCRATCH_BYTES_MAX (1u << 30)
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 enum pst_status shard_new(const struct shard_env *env, int32_t partition, struct shard **ret)
 {
@@ -111,7 +111,7 @@ void shard_await(struct shard *shard, int64_t end_offset)
 
 void shard_committed(struct shard *shard, int64_t end_offset, uint64_t turn)
 {
-    if (shard->awaited_end <= end_offset) { /* later turns have only read */
+    if (shard->awaited_end <= end_offset) { /* later turns wrote nothing */
         shard->awaited_end = NOTHING_AWAITED;
         turn = shard_flushed_turn(shard);
     }
@@ -161,7 +161,7 @@ void shard_tick(struct shard *shard)
     int64_t now_ms = shard_time_ms(shard);
     struct heap_node *first;
 
-    /* timers that start now with delay 0 run the next time */
+    /* The bound keeps timers that restart with delay 0 from running forever. */
     for (size_t left = shard->timers.count; left > 0; left--) {
         struct shard_timer *timer;
 

@@ -1,13 +1,14 @@
-/* One partition of a coordinator's topic and what lives in it: a state machine without input/output.
+/* One partition of a coordinator's topic and its state: a state machine without I/O.
  *
- * Requests, timers, replayed records and metadata images go in; records and answers come out.  The state
- * changes at once; records and answers wait in the shard's outbox until shard_flush, which writes all records
- * and then, when they are committed, sends the answers, in order.  So no client learns of anything that a
- * restart or another leader would lose.  When the write fails, or memory runs out in the middle of a change
- * (shard_fail), the state is invalid: every answer becomes an error, and the coordinator loads the partition
- * again.
+ * Requests, timers, replayed records and metadata images go in; records and responses come out. The state
+ * changes at once, but records and responses wait in the shard's outbox. shard_flush writes the records
+ * and, once they are committed, sends the responses in order. So no client learns anything that a restart
+ * or a leader change could lose. If a write fails, or memory runs out in the middle of a change
+ * (shard_fail), the state is invalid: every response becomes an error, and the coordinator reloads the
+ * partition.
  *
- * Thread: one owner at a time: the worker that loads it, then its coordinator thread (coordinator.h). */
+ * Threads: one owner at a time, first the worker that loads the shard and then its coordinator thread
+ * (coordinator.h). */
 #ifndef PENSTOCK_BROKER_COORDINATOR_SHARD_H
 #define PENSTOCK_BROKER_COORDINATOR_SHARD_H
 
@@ -33,67 +34,67 @@ struct shard_task;
 struct shard_thread;
 struct txn_marker;
 
-/* What the shards of a topic hold: groups (broker/group) or transactions (broker/txn). */
+/* The type of state in a topic's shards: groups (broker/group) or transactions (broker/txn). */
 struct shard_kind {
     const char *topic;
-    const char *name; /* of its threads and in diagnostics */
-    /* Makes shard->state.  PST_NOMEM: nothing is left to free. */
+    const char *name; /* for thread names and diagnostics */
+    /* Creates shard->state. After PST_NOMEM nothing is left to free. */
     enum pst_status (*open)(struct shard *shard);
-    /* Frees it; requests that wait in it end with `error`. */
+    /* Frees shard->state, and fails the requests that wait in it with `error`. */
     void (*close)(struct shard *shard, int16_t error);
-    /* A record of the log, in order.  Skips unknown kinds.  PST_CORRUPT: Kafka does not write such a record;
-     * PST_NOMEM. */
+    /* Applies one record of the log; records come in order. Skips unknown record types. Fails with
+     * PST_CORRUPT for a record that Kafka would not write, or with PST_NOMEM. */
     enum pst_status (*replay)(struct shard *shard, const struct record_batch_info *batch,
                               const struct record *record);
-    void (*loaded)(struct shard *shard); /* the log has been replayed: starts timers */
-    /* The others may be NULL. */
-    void (*image_changed)(struct shard *shard); /* shard->image is new */
+    void (*loaded)(struct shard *shard); /* called after the replay, to start timers */
+    /* The remaining callbacks may be NULL. */
+    void (*image_changed)(struct shard *shard); /* shard->image has changed */
     void (*topics_deleted)(struct shard *shard, const struct str *topics, uint32_t count);
-    /* Everything of the turns up to shard->committed_turn is committed, its answers have left. */
+    /* Called when all turns up to shard->committed_turn are committed and their responses are sent. */
     void (*committed)(struct shard *shard);
 };
 
-/* What a shard needs from outside; borrowed for its life. */
+/* The services that a shard needs. It must outlive the shard. */
 struct shard_env {
     const struct shard_kind *kind;
     const struct clock *clock;
     const struct broker_options *options;
-    /* Appends one batch to the partition's log, and calls shard_await if it is not committed with that.
-     * txn_guard: of a transactional one, as log_append has it; 0: none.
-     * KAFKA_NONE, or the error that the waiting answers become. */
+    /* Appends one batch to the partition's log, and calls shard_await unless that already commits it.
+     * txn_guard is the log_append field for a transactional batch, or 0. Returns KAFKA_NONE, or the error
+     * for the waiting responses. */
     int16_t (*write)(void *arg, struct shard *shard, uint8_t *batch, uint32_t size_bytes, uint32_t txn_guard);
-    /* Whether enough replicas are in sync for a commit of what is written now.  NULL: always. */
+    /* Returns true if the ISR is large enough to commit a write now. If NULL, it always is. */
     bool (*is_writable)(void *arg, const struct shard *shard);
     void (*start_task)(void *arg, int32_t partition, struct shard_task *task);
-    /* The same with a marker. */
+    /* Like `write`, for a transaction marker. */
     int16_t (*write_marker)(void *arg, struct shard *shard, const struct txn_marker *marker);
     void *arg;
-    const void *context; /* for the kind */
-    /* Operations are put into one batch up to this size; shard_commit refuses a larger operation. */
+    const void *context; /* passed to the shard kind */
+    /* Operations share a batch up to this size. shard_commit rejects a larger operation. */
     _Atomic uint32_t batch_bytes_max;
 };
 
 /* ---- requests ---- */
 
-/* A request, or the part of one that concerns this shard, from its arrival to its answer.  Embedded in a
- * struct of its owner, which keeps everything it points to until `sent`. */
+/* A request, or its part for this shard, from arrival to response. The owner embeds it, and keeps
+ * everything that it points to until `sent`. */
 struct shard_request {
-    /* The work: runs on the shard's thread.  Ends, now or after other requests or timers, with exactly one of
-     * shard_answer, shard_refuse, shard_done. */
+    /* Handles the request on the shard's thread. Exactly one of shard_answer, shard_refuse and shard_done
+     * must end it, either now or after other requests or timers. */
     void (*run)(struct shard *shard, struct shard_request *request);
-    const void *body;       /* generated struct of the request */
-    int16_t version;        /* of the API */
-    struct str client_id;   /* "" when null */
-    struct str client_host; /* "/127.0.0.1", as Kafka writes it */
+    const void *body;       /* the request's generated struct */
+    int16_t version;        /* API version */
+    struct str client_id;   /* "" if null */
+    struct str client_host; /* e.g. "/127.0.0.1", as Kafka writes it */
     struct principal *principal;
-    const struct authorizer *authorizer; /* NULL: everybody may do everything */
-    struct arena *arena;                 /* for building the answer */
-    /* Copies or encodes the response, a generated struct whose pointers are valid for this call only.  To be
-     * sent at `sent`, not before. */
+    const struct authorizer *authorizer; /* if NULL, everything is allowed */
+    struct arena *arena;                 /* for building the response */
+    /* Copies or encodes the response, a generated struct whose pointers are valid only during this call.
+     * The owner must not send the response before `sent`. */
     void (*answered)(struct shard_request *request, const void *response);
-    /* The end: the records are committed and the response may be sent.  error other than KAFKA_NONE: the
-     * request was refused, or its records were not written; the response must not be sent.  May free the
-     * request. */
+    /* The final callback. With KAFKA_NONE the records are committed and the response may be sent. With an
+     * error the request was rejected or its records were not written, and the stored response must not be
+     * sent. It may free the request. */
     void (*sent)(struct shard_request *request, int16_t error);
 
     /* private */
@@ -102,24 +103,25 @@ struct shard_request {
     struct shard_thread *thread;
     int32_t partition;
     int16_t error;
-    uint64_t turn; /* in which it ended */
+    uint64_t turn; /* the turn in which the request ended */
 };
 
 /* Ends a request with a response. */
 void shard_answer(struct shard *shard, struct shard_request *request, const void *response);
-/* Ends it with an error code; its owner makes a response of it. */
+/* Ends a request with an error code, from which its owner builds the response. */
 void shard_refuse(struct shard *shard, struct shard_request *request, int16_t error);
-/* Ends it without a response, for parts of a larger request: its owner collects the results. */
+/* Ends a request without a response. This is for parts of a larger request, whose owner collects the
+ * results. */
 void shard_done(struct shard *shard, struct shard_request *request);
 
 /* ---- tasks ---- */
 
-/* Work for a worker, because it may take longer than other requests can wait.  Embedded in a struct of its
- * owner; env->start_task takes it over. */
+/* Work that runs on a worker, because it may take longer than other requests can wait. The owner embeds
+ * it, and env->start_task takes it over. */
 struct shard_task {
-    void (*run)(struct shard_task *task); /* thread: a worker; sees no shard */
-    /* Thread: the shard's.  Uses the result and frees the task.  The shard may have been loaded again
-     * meanwhile; NULL: the partition has none now. */
+    void (*run)(struct shard_task *task); /* runs on a worker, without access to the shard */
+    /* Uses the result and frees the task, on the shard's thread. The shard may have been reloaded
+     * meanwhile, and is NULL if the partition now has none. */
     void (*done)(struct shard *shard, struct shard_task *task);
 
     /* private */
@@ -132,15 +134,15 @@ struct shard_task {
 /* ---- timers ---- */
 
 struct shard_timer {
-    struct heap_node node; /* key: due, monotonic ms */
+    struct heap_node node; /* the key is the due time in monotonic ms */
     void (*expired)(struct shard *shard, struct shard_timer *timer);
 };
 
 void shard_timer_init(struct shard_timer *timer,
                       void (*expired)(struct shard *shard, struct shard_timer *timer));
-/* Restarts a running one. */
+/* Restarts the timer if it is running. */
 void shard_timer_start(struct shard *shard, struct shard_timer *timer, int64_t delay_ms);
-void shard_timer_stop(struct shard *shard, struct shard_timer *timer); /* harmless when idle */
+void shard_timer_stop(struct shard *shard, struct shard_timer *timer); /* does nothing if it is not running */
 bool shard_timer_is_running(const struct shard_timer *timer);
 
 /* ---- the shard ---- */
@@ -149,32 +151,34 @@ bool shard_timer_is_running(const struct shard_timer *timer);
 
 struct shard {
     const struct shard_env *env;
-    uint64_t serial; /* no other shard of this process has it, nor this partition when it is loaded again */
+    uint64_t serial; /* unique in this process; a reloaded partition gets a new one */
     int32_t partition;
-    int32_t leader_epoch;               /* of the partition's leader, which has read the state */
-    void *state;                        /* its kind's */
+    int32_t leader_epoch;               /* the leader epoch in which the shard was loaded */
+    void *state;                        /* owned by the shard kind */
     struct heap timers;                 /* struct shard_timer */
-    const struct metadata_image *image; /* the newest; NULL: none yet */
+    const struct metadata_image *image; /* the latest image; NULL before the first */
     struct arena *scratch;              /* for one replayed record */
 
     /* outbox (outbox.c) */
-    struct buf records;  /* operations: be32 length, then records: be32 key and value length, key, value */
-    size_t operation_at; /* where the open operation begins; OPERATION_NONE: none is open */
+    /* Encoded operations. Each is a be32 length and its records: be32 key length, be32 value length, key,
+     * value. */
+    struct buf records;
+    size_t operation_at; /* start of the open operation, or OPERATION_NONE */
     struct list answers; /* struct shard_request, oldest first */
     struct record_batch_builder *builder;
     int16_t failure; /* KAFKA_NONE, or why the state is invalid */
 
-    /* commits: each flush ends a turn; what has happened in it leaves when its records are committed */
-    uint64_t turn;           /* the present one, from 1 on */
-    uint64_t committed_turn; /* the last of which everything is committed */
-    int64_t awaited_end;     /* of the log, which must be committed up to here; NOTHING_AWAITED */
+    /* Commits. Each flush ends a turn, whose responses are sent once its records are committed. */
+    uint64_t turn;           /* the current turn, starting at 1 */
+    uint64_t committed_turn; /* the last turn that is fully committed */
+    int64_t awaited_end;     /* the log offset that must be committed, or NOTHING_AWAITED */
 };
 
 #define NOTHING_AWAITED (-1)
 
-/* PST_NOMEM. */
+/* Fails with PST_NOMEM. */
 MUST_CHECK enum pst_status shard_new(const struct shard_env *env, int32_t partition, struct shard **ret);
-/* Requests that wait in it end with `error`.  NULL is fine. */
+/* Fails the requests that wait in the shard with `error`. Accepts NULL. */
 void shard_free(struct shard *shard, int16_t error);
 
 /* See struct shard_kind. */
@@ -184,35 +188,36 @@ void shard_loaded(struct shard *shard);
 void shard_topics_deleted(struct shard *shard, const struct str *topics, uint32_t count);
 
 void shard_run(struct shard *shard, struct shard_request *request);
-/* The worker has finished; calls task->done. */
+/* Calls task->done after the worker has finished. */
 void shard_end_task(struct shard *shard, struct shard_task *task);
-/* When the next timer is due (monotonic, as shard_time_ms); INT64_MAX: none runs. */
+/* Returns when the next timer is due, on the clock of shard_time_ms, or INT64_MAX if none is running. */
 int64_t shard_next_due_ms(const struct shard *shard);
 /* Runs the timers that are due. */
 void shard_tick(struct shard *shard);
 /* Borrows the image until the next call. */
 void shard_set_image(struct shard *shard, const struct metadata_image *image);
-/* Whether so much waits that it should be written now, not at the end of the turn. */
+/* Returns true if the outbox holds enough records to flush now rather than at the end of the turn. */
 bool shard_is_full(const struct shard *shard);
-/* Writes the records, and sends the answers that need not wait for a commit.  Other than KAFKA_NONE: the
- * caller must free the shard, with this error for the answers that are still in it. */
+/* Writes the records, and sends the responses that need not wait for a commit. After an error the caller
+ * must free the shard, passing that error for the remaining responses. */
 MUST_CHECK int16_t shard_flush(struct shard *shard);
 
-/* Nobody may hear of what the log has below this offset, or of what follows from it, before it is committed.
- */
+/* Holds back all responses from now on until the log is committed up to this offset. */
 void shard_await(struct shard *shard, int64_t end_offset);
-/* What the owner has to wait for, after a flush: shard->awaited_end, and the turns until now. */
+/* Returns the last flushed turn. Its responses wait for the commit of shard->awaited_end. */
 static inline uint64_t shard_flushed_turn(const struct shard *shard)
 {
     return shard->turn - 1;
 }
-/* Everything below this offset is committed, with it the turns up to this one.  The next flush sends their
- * answers. */
+/* Reports that the log is committed up to this offset, which covers the turns up to `turn`. The next flush
+ * sends their responses. */
 void shard_committed(struct shard *shard, int64_t end_offset, uint64_t turn);
-/* It takes too long: ends the requests of these turns with the error.  What they have changed stays. */
+/* Fails the requests of the turns up to `turn`, because their commit takes too long. Their state changes
+ * remain. */
 void shard_give_up_answers(struct shard *shard, uint64_t turn, int16_t error);
 
-/* The state is invalid (out of memory in the middle of a change): shard_flush will return this error. */
+/* Marks the state as invalid, e.g. when memory runs out in the middle of a change. shard_flush returns
+ * this error. */
 void shard_fail(struct shard *shard, int16_t error);
 
 int64_t shard_now_ms(const struct shard *shard);  /* wall clock */
@@ -220,32 +225,33 @@ int64_t shard_time_ms(const struct shard *shard); /* monotonic */
 
 /* ---- records ---- */
 
-/* False: what is written now cannot be committed soon (min.insync.replicas).  Whoever is about to change the
- * state for a client refuses with COORDINATOR_NOT_AVAILABLE instead, so that the others in the shard need not
- * wait for that commit; timers try again after UNWRITABLE_RETRY_MS. */
+/* Returns false if a write could not be committed soon (min.insync.replicas). A handler that would change
+ * the state must then respond with COORDINATOR_NOT_AVAILABLE, so that other clients of the shard need not
+ * wait for that commit. Timers retry after UNWRITABLE_RETRY_MS. */
 bool shard_is_writable(const struct shard *shard);
 #define UNWRITABLE_RETRY_MS 500
 
-/* Puts a record into the open operation: `type` (an int16 in front) and the key's fields, `version` and the
- * value's fields (value_schema NULL: a tombstone).  All records of an operation are written in one batch or
- * not at all. */
+/* Adds a record to the open operation. The key is `type` as an int16 followed by the key's fields, and the
+ * value is `version` followed by the value's fields. A NULL value_schema writes a tombstone. All records
+ * of an operation are written in one batch or not at all. */
 void shard_write(struct shard *shard, int16_t type, const struct message_schema *key_schema, const void *key,
                  const struct message_schema *value_schema, int16_t version, const void *value);
-/* Ends the operation early, for callers that can still undo it.  False: it is larger than a client may make a
- * batch; its records are dropped, and the caller must leave the state as it was before. */
+/* Ends the operation early, for callers that can still undo it. Returns false if it exceeds the batch size
+ * allowed to clients. Its records are then dropped, and the caller must restore the previous state. */
 MUST_CHECK bool shard_commit(struct shard *shard);
-/* Ends the operation, which is written whatever its size.  Only what grows with the cluster (topics that
- * match a pattern, partitions of a member or a transaction) may come here unchecked; what a client sends is
- * checked before the state changes.  An operation that is still open after a request or a timer is ended like
- * this. */
+/* Ends the operation, which is written whatever its size. Only data that grows with the cluster may skip
+ * the size check: topics that match a pattern, or the partitions of a member or a transaction. Data from a
+ * client is checked before the state changes. An operation that is still open after a request or a timer
+ * is ended this way. */
 void shard_end_operation(struct shard *shard);
-/* The same if half a batch is full; for use between records that are valid without each other. */
+/* Ends the operation if it fills half a batch. Call it between records that are valid on their own. */
 void shard_end_operation_if_large(struct shard *shard);
 
-/* Records of a transaction, and its end, are written at once, after those that wait, because the log may
- * refuse them.  KAFKA_NONE; KAFKA_INVALID_PRODUCER_EPOCH, KAFKA_INVALID_TXN_STATE (the transaction has ended
- * since the guard was taken), KAFKA_TRANSACTION_COORDINATOR_FENCED: refused, the state must stay as it was;
- * anything else: the shard has failed. */
+/* These write transactional records and markers at once, after the waiting records, because the log may
+ * reject them. They return KAFKA_NONE on success. KAFKA_INVALID_PRODUCER_EPOCH, KAFKA_INVALID_TXN_STATE
+ * (the transaction has ended since the guard was taken), KAFKA_TRANSACTION_COORDINATOR_FENCED and
+ * KAFKA_MESSAGE_TOO_LARGE mean that the write was rejected and the state must stay unchanged. Any other
+ * error means that the shard has failed. */
 MUST_CHECK int16_t shard_commit_txn(struct shard *shard, int64_t producer_id, int16_t producer_epoch,
                                     uint32_t txn_guard);
 MUST_CHECK int16_t shard_write_marker(struct shard *shard, const struct txn_marker *marker);

@@ -1,4 +1,4 @@
-/* One partition of a coordinator's topic: a shard while this node leads it. */
+/* One partition of a coordinator's topic, which has a shard while this broker leads it. */
 #include "broker/coordinator/coordinator_internal.h"
 #include "broker/coordinator/loader.h"
 #include "broker/log/log.h"
@@ -11,11 +11,11 @@
 
 #include <stdlib.h>
 
-#define RETRY_MS 1000 /* until a partition that failed is read again */
+#define RETRY_MS 1000 /* delay before a failed partition is reloaded */
 
 /* ---- loading ---- */
 
-/* Thread: a worker. */
+/* Runs on a worker. */
 static enum pst_status load_slot(struct slot *slot)
 {
     struct coordinator *coordinator = slot->coordinator;
@@ -32,7 +32,8 @@ static enum pst_status load_slot(struct slot *slot)
     log = partition_enter(partition, &visit);
     status = log == NULL ? PST_OFFLINE : shard_load(slot->fresh, log, &slot->stop_loading);
     delay_point(DELAY_SHARD_LOAD);
-    /* The end of the log may be uncommitted, and the leadership gone: the wait finds out both. */
+    /* The end of the log may be uncommitted, and leadership may have been lost. The wait covers both
+     * cases. */
     if (status == PST_OK && coordinator->settings.has_others)
         shard_await(slot->fresh, log_offsets(log).end);
     if (log != NULL)
@@ -64,7 +65,7 @@ static void loading_done(struct mail *mail)
 
     slot->loading = false;
     slot->coordinator->loading--;
-    if (atomic_load(&slot->stop_loading)) { /* another has been elected, or this node again */
+    if (atomic_load(&slot->stop_loading)) { /* there has been a new election, even if this broker won */
         shard_free(slot->fresh, KAFKA_NOT_COORDINATOR);
         return;
     }
@@ -112,7 +113,7 @@ void slot_unload(struct slot *slot)
     slot->commit.is_stale = true;
     slot->commit.is_synced = false;
     slot->commit.begun_us = 0;
-    shard_free(shard, KAFKA_NOT_COORDINATOR); /* all clients can do about it is to come again */
+    shard_free(shard, KAFKA_NOT_COORDINATOR); /* clients can only look up the coordinator and retry */
 }
 
 void slot_resign(struct slot *slot, const struct metadata_partition *assigned)
@@ -144,7 +145,7 @@ void slot_forget(struct slot *slot)
     slot->is_led = false;
 }
 
-/* ---- service ---- */
+/* ---- serving ---- */
 
 int16_t slot_status(const struct slot *slot)
 {

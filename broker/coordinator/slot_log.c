@@ -1,4 +1,4 @@
-/* The log of a slot's partition: writing, and waiting until what was written is committed. */
+/* Writes to a slot's partition, and waits until the writes are committed. */
 #include "broker/coordinator/coordinator_internal.h"
 #include "broker/coordinator/marker.h"
 #include "broker/log/log.h"
@@ -6,7 +6,7 @@
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
 
-#define PATIENCE_US 5000000 /* clients wait so long for other replicas: Kafka's offsets.commit.timeout.ms */
+#define PATIENCE_US 5000000 /* how long clients wait for followers: Kafka's offsets.commit.timeout.ms */
 
 static int16_t error_of_write(enum append_outcome outcome)
 {
@@ -17,7 +17,7 @@ static int16_t error_of_write(enum append_outcome outcome)
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     case APPEND_NO_SPACE:
     case APPEND_OFFLINE:
-        return KAFKA_NOT_COORDINATOR; /* what Kafka makes of a storage error: clients look again */
+        return KAFKA_NOT_COORDINATOR; /* as in Kafka, so that clients look up the coordinator again */
     case APPEND_INVALID_PRODUCER_EPOCH:
         return KAFKA_INVALID_PRODUCER_EPOCH;
     case APPEND_INVALID_TXN_STATE:
@@ -34,7 +34,7 @@ static void note_write(struct slot *slot, int64_t begun_us)
     durations_note(&slot->thread->writes, clock_monotonic_us(slot->coordinator->settings.clock) - begun_us);
 }
 
-/* Appends a batch under the epoch that the shard was read under. */
+/* Appends a batch in the leader epoch in which the shard was loaded. */
 static int16_t append_to_slot(struct slot *slot, struct shard *shard, struct log_append *append)
 {
     struct coordinator *coordinator = slot->coordinator;
@@ -71,7 +71,7 @@ bool slot_is_writable(void *arg, const struct shard *shard)
     if (!coordinator->settings.has_others ||
         registry_find(coordinator->settings.registry, internal_topic(coordinator), shard->partition,
                       &partition) != PST_OK)
-        return true; /* alone, or the write will say what is wrong */
+        return true; /* standalone, or the write itself will report the error */
     is_writable = partition_check_write(partition, true) != KAFKA_NOT_ENOUGH_REPLICAS;
     partition_unref(partition);
     return is_writable;
@@ -104,7 +104,7 @@ static void commit_ended(struct mail *mail)
 
     commit->is_open = false;
     if (shard == NULL || commit->is_stale) {
-        slot->touched = shard != NULL; /* it may have something to wait for by now */
+        slot->touched = shard != NULL; /* a new shard may need its own wait by now */
         return;
     }
     note_write(slot, commit->asked_us);
@@ -141,7 +141,7 @@ void slot_await_commit(struct slot *slot)
 
     if (slot->shard->awaited_end == NOTHING_AWAITED)
         return;
-    if (!slot_is_writable(coordinator, slot->shard)) /* no use to let clients wait */
+    if (!slot_is_writable(coordinator, slot->shard)) /* do not keep clients waiting in vain */
         shard_give_up_answers(slot->shard, shard_flushed_turn(slot->shard), KAFKA_COORDINATOR_NOT_AVAILABLE);
     if (commit->is_open)
         return;
@@ -174,7 +174,7 @@ void slot_cancel_commit(struct slot *slot)
 
     if (!slot->commit.is_open || registry_find(coordinator->settings.registry, internal_topic(coordinator),
                                                slot->partition, &partition) != PST_OK)
-        return; /* a partition that goes away ends its promises */
+        return; /* a deleted partition fails its pending acks itself */
     partition_wait_cancel(partition, &slot->commit.promise);
     partition_unref(partition);
 }

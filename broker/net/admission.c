@@ -13,10 +13,10 @@ struct admission {
     struct rate_window window;
     _Atomic uint32_t connections_max;
     _Atomic uint32_t connections;
-    pthread_mutex_t lock; /* all below, and the rates of gates */
+    pthread_mutex_t lock; /* guards the fields below and the rates of the gates */
     uint32_t per_ip_max;
     uint32_t per_second_max;
-    struct hashmap *counts;    /* address bytes -> its connections, a uint32_t of ours */
+    struct hashmap *counts;    /* address bytes -> its connection count, an allocated uint32_t */
     struct hashmap *overrides; /* address bytes -> connections_max + 1, as a pointer */
     struct rate *rate;
 };
@@ -64,7 +64,7 @@ void admission_free(struct admission *admission)
     if (admission == NULL)
         return;
     while (admission->counts != NULL && hashmap_next(admission->counts, &cursor, &ip, &count))
-        free(count); /* of those that have not left */
+        free(count); /* connections that are still open */
     hashmap_free(admission->counts);
     hashmap_free(admission->overrides);
     free(admission->rate);
@@ -158,7 +158,7 @@ static int64_t count_second(struct gate *gate, int64_t now_ms)
     return pause_ms < window->sample_ms ? pause_ms : window->sample_ms;
 }
 
-/* False: it would exceed the limit, or there is no memory; nothing has changed. */
+/* Returns false and changes nothing if the limit would be exceeded or memory runs out. */
 static bool count_ip(struct admission *admission, struct str ip)
 {
     uintptr_t own = (uintptr_t)hashmap_get(admission->overrides, ip);

@@ -1,6 +1,6 @@
-/* A saturated connection wakes its loop once for several requests: SO_RCVLOWAT keeps the socket silent until
- * they have arrived, and a timer bounds the wait.  The timer is a timerfd, because libevent's timers are only
- * as exact as the kernel's tick. */
+/* A saturated connection wakes its loop once for several requests: SO_RCVLOWAT keeps the socket unreadable
+ * until they have arrived, and a timer bounds the wait. The timer is a timerfd, because libevent's timers
+ * are only as precise as the kernel's tick. */
 #include "broker/net/conn_internal.h"
 #include "broker/net/loop_internal.h"
 
@@ -33,7 +33,7 @@ void conn_stop_coalescing(struct conn *conn)
     if (conn->coalescing_bytes == 0)
         return;
     conn->coalescing_bytes = 0;
-    list_remove(&conn->coalescing_link); /* the timer stays and may find nothing to do */
+    list_remove(&conn->coalescing_link); /* the timer stays armed and may find nothing to do */
     conn_set_low_water(conn, 1);         /* the socket becomes readable if it holds anything */
 }
 

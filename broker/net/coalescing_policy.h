@@ -18,11 +18,11 @@ struct coalescing_policy {
     bool pipelines;  /* the client has shown that it keeps enough requests in flight */
 };
 
-/* A read has completed `frames` frames (at least one) of `bytes` in all.  Returns how many bytes the next
- * read should wait for; 0: it should not wait. */
+/* Records a read that completed `frames` frames (at least one) with `bytes` in total. Returns how many
+ * bytes the next read should wait for, or 0 if it should not wait. */
 size_t coalescing_policy_on_read(struct coalescing_policy *policy, int64_t now_us, unsigned frames,
                                  size_t bytes);
-/* The bytes did not arrive within COALESCING_DELAY_US. */
+/* Records that the bytes did not arrive within COALESCING_DELAY_US. */
 void coalescing_policy_on_timeout(struct coalescing_policy *policy);
 
 #endif

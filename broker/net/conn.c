@@ -1,4 +1,4 @@
-/* The life of connections: opened, served at the end of each turn, closed when idle or done. */
+/* The lifecycle of connections: opening, serving at the end of each turn, and closing. */
 #include "broker/net/conn_internal.h"
 #include "broker/net/loop_internal.h"
 #include "common/os/logger.h"
@@ -103,14 +103,14 @@ static void close_now(struct conn *conn)
     transport_close(&conn->transport);
     leave_gate(conn);
     conn_drop_pending(conn);
-    if (conn->warming) { /* the worker still reads from the head slot's file */
+    if (conn->warming) { /* a worker is still reading the first slot's file */
         conn->gone = true;
         return;
     }
     conn_destroy(conn);
 }
 
-#define TURN_ROUNDS_MAX 8 /* then come new events, for which nobody waits while something is left to do */
+#define TURN_ROUNDS_MAX 8 /* Then the loop polls for new events, without blocking while work is left. */
 
 bool loop_conns_turn_end(struct loop *loop)
 {
@@ -119,7 +119,7 @@ bool loop_conns_turn_end(struct loop *loop)
 
         if (list_is_empty(&loop->to_resume) && list_is_empty(&loop->to_flush))
             break;
-        list_init(&now); /* only what is there now: a connection may be put on the list again */
+        list_init(&now); /* take only the current entries, because a connection may be queued again */
         while (!list_is_empty(&loop->to_resume)) {
             struct list *link = loop->to_resume.next;
 
@@ -152,8 +152,8 @@ static void close_for(struct conn *conn, enum conn_fate fate, const char *why)
     conn_close(conn, why);
 }
 
-/* There are more connections than may be: the least recently used one goes, then others get their chance to
- * make room. */
+/* Closes the least recently used connection while max.connections is exceeded. It then pauses, so that
+ * other loops can close some of theirs. */
 static void make_room(struct loop_timer *timer)
 {
     struct loop *loop = CONTAINER_OF(timer, struct loop, overrun_timer);
@@ -169,8 +169,8 @@ static void make_room(struct loop_timer *timer)
     }
 }
 
-/* Closes connections that were idle, or whose peer reads nothing, for too long.  One with a request in
- * progress is not idle, and the silence of a muted one is our doing. */
+/* Closes connections that have been idle, or whose peer has read nothing, for too long. A connection is
+ * not idle while it has a request in progress or is muted. */
 static void idle_check(struct loop_timer *timer)
 {
     struct loop *loop = CONTAINER_OF(timer, struct loop, idle_timer);

@@ -1,7 +1,9 @@
-/* One client connection: frames in, an ordered queue of responses out.  README.md in this folder says how.
+/* One client connection: frames come in, and responses leave in order. See README.md in this folder.
  *
- * Thread: the loop that the connection was given to, for every function here.  Knows frames (int32 length +
- * bytes), not APIs.  Bounds: frame size, unsent bytes, slots in flight, idle time; see struct conn_limits. */
+ * A connection knows frames (int32 length + bytes), not APIs. struct conn_limits bounds the frame size,
+ * unsent bytes, requests in flight and idle time.
+ *
+ * Threads: every function here runs on the connection's loop. */
 #ifndef PENSTOCK_BROKER_NET_CONN_H
 #define PENSTOCK_BROKER_NET_CONN_H
 
@@ -19,114 +21,118 @@
 struct conn;
 struct response_slot;
 
-/* What to do with a frame that was offered. */
+/* The owner's decision about a frame. */
 enum frame_verdict {
-    FRAME_TAKEN, /* a slot was opened, or the frame needs no answer */
-    FRAME_WAIT,  /* not now: offer it again after the next answer, or after conn_resume */
-    FRAME_CLOSE, /* garbage: close the connection after one log line */
+    FRAME_TAKEN, /* the owner opened a slot, or the frame needs no response */
+    FRAME_WAIT,  /* offer the frame again after the next response or conn_resume */
+    FRAME_CLOSE, /* invalid frame: close the connection; the owner has logged why */
 };
 
 struct conn_owner {
-    /* A whole frame without its length prefix.  The bytes may be changed, and are valid until on_frames_end.
-     */
+    /* Offers a complete frame without its length prefix. The owner may modify the bytes, which stay valid
+     * until on_frames_end. */
     enum frame_verdict (*on_frame)(struct conn *conn, uint8_t *frame, size_t length);
-    /* After the last frame of a receive, also when the connection is closing: until this returns the bytes of
-     * all of them are valid.  NULL: nothing to do then. */
+    /* Called after the last frame of a read, even if the connection is closing. The bytes of all those
+     * frames are valid until it returns. May be NULL. */
     void (*on_frames_end)(struct conn *conn);
-    /* The connection is closed: neither it nor its open slots may be used after this call. */
+    /* The connection is closed. The owner must not use it or its open slots after this call. */
     void (*on_close)(struct conn *conn);
-    /* Sending answers has taken so long, where conn_measure has asked for it. */
+    /* Reports the time spent sending responses, if conn_measure has enabled that. */
     void (*on_sent)(struct conn *conn, int64_t taken_us);
 };
 
-#define CONN_IDLE_MS_NEVER (INT64_MAX / 2000) /* as microseconds it still fits */
+#define CONN_IDLE_MS_NEVER (INT64_MAX / 2000) /* does not overflow in microseconds */
 
 struct conn_limits {
-    int64_t frame_bytes_max;           /* socket.request.max.bytes */
-    int64_t idle_ms_max;               /* connections.max.idle.ms; not while a request is being served */
+    int64_t frame_bytes_max; /* socket.request.max.bytes */
+    /* connections.max.idle.ms; suspended while a request is being served */
+    int64_t idle_ms_max;
     uint32_t slots_max;                /* requests in flight on one connection */
-    uint64_t unsent_bytes_max;         /* memory waiting in the response queue before reading stops */
-    int64_t send_stall_ms_max;         /* a peer that takes no byte for so long is closed */
-    struct frame_memory *frame_memory; /* shared by all listeners, outlives them */
-    /* Of one that has to log in first: until conn_set_frame_max a frame may have so many bytes, and the
-     * connection of a larger one is closed after the delay.  0: frame_bytes_max from the beginning. */
+    uint64_t unsent_bytes_max;         /* reading stops above this much memory in the response queue */
+    int64_t send_stall_ms_max;         /* closes a connection whose peer reads nothing for this long */
+    struct frame_memory *frame_memory; /* shared by all listeners, and outlives them */
+    /* For listeners that require SASL: the frame size limit until conn_set_frame_max. A larger frame
+     * closes the connection after the delay. If 0, frame_bytes_max applies from the start. */
     int64_t login_frame_bytes_max; /* sasl.server.max.receive.size */
     int64_t login_delay_ms;        /* connection.failed.authentication.delay.ms */
 };
 
-/* The owner's pointer (one per connection, NULL at first). */
+/* The owner's pointer for this connection, initially NULL. */
 void conn_set_data(struct conn *conn, void *data);
 void *conn_data(const struct conn *conn);
-/* What conn's listener was created with. */
+/* Returns the `data` of the connection's listener. */
 void *conn_listener_data(const struct conn *conn);
 struct loop *conn_loop(const struct conn *conn);
-/* For owners that keep copies of large frames: these should count there, too.  Outlives the connection. */
+/* An owner that keeps copies of large frames should count them here too. The result outlives the
+ * connection. */
 struct frame_memory *conn_frame_memory(const struct conn *conn);
 #define CONN_PEER_BYTES PEER_TEXT_BYTES
-/* "127.0.0.1:54321", less than CONN_PEER_BYTES long; valid as long as the connection. */
+/* Returns e.g. "127.0.0.1:54321", shorter than CONN_PEER_BYTES and valid as long as the connection. */
 const char *conn_peer(const struct conn *conn);
-/* Its address alone, as Java prints it and permissions have it: "127.0.0.1", "2001:db8:0:0:0:0:0:a"; an IPv4
- * address that came by IPv6 as IPv4.  Valid as long as the connection. */
+/* Returns the peer's address as Java prints it and ACLs name it: "127.0.0.1" or "2001:db8:0:0:0:0:0:a". An
+ * IPv4-mapped address is printed as IPv4. Valid as long as the connection. */
 const char *conn_host(const struct conn *conn);
-/* The subject of the certificate that the client has shown and that was verified; NULL: none. */
+/* Returns the subject of the client's verified certificate, or NULL if there is none. */
 const char *conn_certificate(const struct conn *conn);
 
-/* What people ask about a connection. */
+/* Statistics of a connection, for operators. */
 struct conn_facts {
-    uint64_t id; /* never used again while the process runs */
+    uint64_t id; /* never reused while the process runs */
     int64_t age_ms;
     int64_t idle_ms;
     uint64_t frames; /* received */
     uint64_t received_bytes;
     uint64_t sent_bytes;
-    uint64_t waiting_bytes; /* of answers, in memory */
-    bool inside;            /* it is one of our own */
+    uint64_t waiting_bytes; /* unsent response bytes in memory */
+    bool inside;            /* opened by the broker itself */
 };
 struct conn_facts conn_facts(const struct conn *conn);
-/* Those with an id above `after`, ascending, until `visit` returns false; it may close the connection.  Loop
- * thread. */
+/* Calls the callback for each connection with an id above `after`, in ascending order, until it returns
+ * false. The callback may close the connection. Runs on the loop's thread. */
 void loop_each_conn(struct loop *loop, uint64_t after, bool (*visit)(struct conn *conn, void *arg),
                     void *arg);
 
 /* ---- responses ---- */
 
-/* A range of a file to be sent at `position` of the response's bytes. */
+/* A file range to send at `position` in the response's bytes. */
 struct response_slice {
     size_t position;
     int fd;
     int64_t file_position;
     uint32_t length_bytes;
-    bool hot;                     /* surely in the page cache */
-    void (*release)(void *owner); /* called once when sent or dropped */
+    bool hot;                     /* known to be in the page cache */
+    void (*release)(void *owner); /* called once, when the slice is sent or dropped */
     void *owner;
-    _Atomic uint64_t *cold_bytes; /* counts what has to be read from the disk; NULL: nobody does */
+    _Atomic uint64_t *cold_bytes; /* counts the bytes read from disk; may be NULL */
 };
 
-/* Opens the next slot in order.  NULL: out of memory (close the connection). */
+/* Opens the slot for the next response. Returns NULL if out of memory; the caller then closes the
+ * connection. */
 struct response_slot *conn_slot_open(struct conn *conn);
-/* Fills it.  `bytes`, the response without its length prefix, is taken over and left empty.  Slices are
- * sorted by position; the array is copied, and release() becomes the connection's duty. */
+/* Fills the slot. Takes over `bytes`, the response without its length prefix, and leaves it empty. The
+ * slices must be sorted by position. The connection copies the array and later calls release() for each. */
 void conn_slot_send(struct response_slot *slot, struct buf *bytes, const struct response_slice *slices,
                     unsigned slice_count);
-/* No answer for this frame (acks=0). */
+/* Frees the slot of a request that gets no response (acks=0). */
 void conn_slot_skip(struct response_slot *slot);
 
-/* Whether on_sent is called from now on. */
+/* Turns the on_sent callback on or off. */
 void conn_measure(struct conn *conn, bool measured);
-/* Offer waiting frames again. */
+/* Offers the waiting frames again. */
 void conn_resume(struct conn *conn);
-/* For a client that is to be throttled: nothing more is read for this time, and no frame offered that was
- * received already; answers leave at once.  Called again, the later end counts. */
+/* Throttles the client: for this long, nothing is read and no buffered frame is offered. Responses are
+ * still sent at once. After several calls, the latest end applies. */
 void conn_mute(struct conn *conn, int64_t mute_ms);
-/* The largest frame that is taken from now on; 0: as the listener has it for everybody. */
+/* Sets the frame size limit. 0 selects the listener's frame_bytes_max. */
 void conn_set_frame_max(struct conn *conn, int64_t frame_bytes_max);
-/* What is filled by then is sent after delay_ms, and the connection closed; what arrives meanwhile is
- * ignored.  `why`, for the log line (NULL: silent), is not copied. */
+/* After delay_ms, sends the responses that are ready and closes the connection. Input is ignored
+ * meanwhile. `why` is logged unless it is NULL, and is not copied. */
 void conn_end(struct conn *conn, int64_t delay_ms, const char *why);
-/* Why it ends; without this its client has left, or there is a `why` and it was an error.  The first word
- * counts. */
+/* Records why the connection is closing; only the first call has an effect. The default is
+ * CONN_FATE_CLIENT, or CONN_FATE_ERROR if conn_close gets a `why`. */
 void conn_set_fate(struct conn *conn, enum conn_fate fate);
-/* Closes now; `why` for the log line (NULL: silent).  Safe inside callbacks: freed at the end of the turn. */
+/* Closes the connection, and logs `why` unless it is NULL. Safe inside callbacks, because the connection
+ * is freed only at the end of the turn. */
 void conn_close(struct conn *conn, const char *why);
 
 #endif

@@ -1,4 +1,4 @@
-/* What the files of a connection and listener.c share. */
+/* Shared by the files of a connection and listener.c. */
 #ifndef PENSTOCK_BROKER_NET_CONN_INTERNAL_H
 #define PENSTOCK_BROKER_NET_CONN_INTERNAL_H
 
@@ -15,41 +15,41 @@
 
 #define FRAME_PREFIX_BYTES 4u
 
-/* What connections share; part of their listener, which outlives them. */
+/* The state that a listener's connections share. It is part of the listener, which outlives them. */
 struct conn_context {
     struct conn_limits limits;
     const struct conn_owner *owner;
     void *data;
-    unsigned number; /* in loop->traffic */
+    unsigned number; /* index into loop->traffic */
     struct workers *workers;
-    struct gate *gate; /* left by each connection at its end; NULL: they are our own */
+    struct gate *gate; /* counts the connections; NULL for the broker's internal ones */
 };
 
-/* Loop thread.  Takes over the transport, also on failure.  `data` is its conn_data. */
+/* Runs on the loop's thread. Takes over the transport, even on failure. `data` is the initial conn_data. */
 void conn_open(struct loop *loop, struct transport transport, const struct sockaddr_storage *peer,
                const struct conn_context *context, void *data);
-/* Frees it; called when nothing refers to it any more. */
+/* Frees the connection once nothing refers to it. */
 void conn_destroy(struct conn *conn);
 
 struct response_slot {
-    struct list link; /* of the connection, in order of requests */
+    struct list link; /* in the connection's list, in request order */
     struct conn *conn;
     bool filled;
     uint8_t prefix[FRAME_PREFIX_BYTES];
     struct buf bytes;
     struct response_slice *slices;
     unsigned slice_count;
-    size_t memory_sent; /* of prefix and bytes together */
+    size_t memory_sent; /* counts the prefix and `bytes` together */
     unsigned slice_index;
     uint32_t slice_sent;
 };
 
-/* What keeps a connection from being served, beside its unsent answers and the memory. */
+/* Why a connection is paused, apart from unsent responses and frame memory. */
 enum conn_pause {
     CONN_SERVED,
-    CONN_MUTED,   /* not read for a time */
-    CONN_HELD,    /* it ends: for a time nothing is read or sent */
-    CONN_LEAVING, /* its last answers are being sent */
+    CONN_MUTED,   /* throttled: not read for a while */
+    CONN_HELD,    /* closing: nothing is read or sent for a while */
+    CONN_LEAVING, /* closing: the last responses are being sent */
 };
 
 struct conn {
@@ -60,7 +60,7 @@ struct conn {
     struct event read_event;
     struct event write_event;
     struct list lru_link;
-    struct list age_link; /* of the loop, oldest first */
+    struct list age_link; /* in the loop's by_age list */
     struct list resume_link;
     struct list flush_link;
     struct list close_link;
@@ -72,28 +72,28 @@ struct conn {
     uint64_t received_bytes;
     uint64_t sent_bytes;
     int64_t active_us;
-    int64_t unsent_since_us; /* the socket has taken no byte since then; 0: nothing waits for it */
-    bool blocked;            /* the socket is full: the peer reads slowly */
-    uint8_t *pending;        /* received bytes that are no whole frame yet, or had to wait: [pending_at,
-                                pending_length) */
+    int64_t unsent_since_us; /* since when the socket has accepted no byte; 0 if nothing waits */
+    bool blocked;            /* the socket is full because the peer reads slowly */
+    /* Received bytes of incomplete or waiting frames, in the range [pending_at, pending_length). */
+    uint8_t *pending;
     size_t pending_at;
     size_t pending_length;
     size_t pending_capacity;
-    size_t large_bytes; /* length of the last frame; 0: it fitted the loop's buffer */
-    size_t held_bytes;  /* that count in the common frame memory */
+    size_t large_bytes; /* length of the last frame; 0 if it fit in the loop's buffer */
+    size_t held_bytes;  /* bytes counted in the shared frame memory */
     int64_t held_since_us;
-    bool takes_large;     /* a large frame is being received, and held_bytes has its whole length */
-    size_t starved_bytes; /* length of the frame that waits for frame memory; 0: none */
+    bool takes_large;     /* a large frame is being received, and held_bytes is its full length */
+    size_t starved_bytes; /* length of the frame that waits for frame memory, or 0 */
     struct coalescing_policy coalescing;
-    size_t coalescing_bytes; /* the socket is silent until it holds so many; 0: reads are not coalesced */
+    size_t coalescing_bytes; /* the socket's low-water mark; 0 if reads are not coalesced */
     bool reading;
-    bool waiting; /* the owner wants the next frame later */
-    bool at_end;  /* the peer sends nothing more, and may still read */
-    bool awaits;  /* the rest of a small frame: the socket is readable when all of it is there */
+    bool waiting; /* a complete frame must be offered again later */
+    bool at_end;  /* the peer has shut down its sending side, but may still read */
+    bool awaits;  /* the socket becomes readable when the rest of a small frame is there */
     bool closing;
-    bool warming; /* a worker reads ahead for our next slice */
-    bool warmed;  /* it has done so: the next send does not ask the page cache again */
-    bool gone;    /* only the worker's reference is left */
+    bool warming; /* a worker is reading the next slice into the page cache */
+    bool warmed;  /* the worker is done, so the next send skips the page cache check */
+    bool gone;    /* closed; only the worker still refers to it */
     bool measured;
     const char *close_reason;
     enum conn_fate fate;
@@ -103,7 +103,7 @@ struct conn {
     struct list slots;
     unsigned slots_count;
     size_t unsent_bytes;
-    uint8_t peer[sizeof(struct sockaddr_in6)]; /* as much of its sockaddr_storage as is ever used */
+    uint8_t peer[sizeof(struct sockaddr_in6)]; /* the used part of a sockaddr_storage */
     char peer_text[PEER_TEXT_BYTES];
     char host[PEER_HOST_BYTES];
     struct worker_job warm_job;
@@ -113,32 +113,33 @@ struct conn {
 /* ---- frame_reader.c ---- */
 
 void conn_on_readable(evutil_socket_t fd, short what, void *arg);
-/* Starts or stops reading, after a change of what decides about it. */
+/* Starts or stops reading. Call it after any condition for reading has changed. */
 void conn_update_reading(struct conn *conn);
-/* At the end of a turn: offers the frames that had to wait, or receives what the transport has buffered. */
+/* At the end of a turn, offers the waiting frames or receives what the transport has buffered. */
 void conn_go_on(struct conn *conn);
 void conn_drop_pending(struct conn *conn);
-/* For a connection that is not read for a time: others may have the memory it has claimed for its frame. */
+/* Releases the memory reserved for a large frame, so that others can use it while this connection is
+ * paused. */
 void conn_return_claim(struct conn *conn);
-/* The peer sends nothing more.  It gets the answers that are due, as from Kafka. */
+/* Handles the end of input. As in Kafka, the peer still gets its outstanding responses. */
 void conn_end_input(struct conn *conn);
-/* Whether its large frame comes too slowly while others wait for the memory it holds. */
+/* Returns true if a frame arrives too slowly while other connections wait for the memory that it holds. */
 bool conn_hogs_frame_memory(const struct conn *conn, int64_t now_us);
 void conn_end_starving(struct conn *conn);
 void loop_starved_check(struct loop_timer *timer);
-/* The socket is readable when it holds so many bytes.  False: it has no such option. */
+/* Makes the socket readable only when it holds this many bytes. Returns false if it lacks SO_RCVLOWAT. */
 bool conn_set_low_water(struct conn *conn, size_t bytes);
 
 /* ---- coalescing.c ---- */
 
-/* After a read that has completed `frames` frames (at least one) of `bytes` in all. */
+/* Call it after a read that completed `frames` frames (at least one) with `bytes` in total. */
 void conn_coalesce(struct conn *conn, unsigned frames, size_t bytes);
 /* From now on every byte that arrives wakes the loop. */
 void conn_stop_coalescing(struct conn *conn);
 
 /* ---- response_queue.c ---- */
 
-/* Whether another frame may be offered. */
+/* Returns true if another frame may be offered. */
 static inline bool conn_has_room(const struct conn *conn)
 {
     const struct conn_limits *limits = &conn->context->limits;
@@ -148,18 +149,17 @@ static inline bool conn_has_room(const struct conn *conn)
 }
 
 void conn_on_writable(evutil_socket_t fd, short what, void *arg);
-/* Sends what is filled, as far as the socket takes it. */
+/* Sends the filled slots, as far as the socket accepts them. */
 void conn_flush(struct conn *conn);
 void conn_drop_slots(struct conn *conn);
 
 /* ---- conn_pause.c ---- */
 
 void conn_pause_over(struct loop_timer *timer);
-/* Of a muted connection: closes it when its peer has gone and left nothing to do.  Costs a system call. */
+/* Closes a muted connection if its peer has gone and left nothing to serve. Costs a system call. */
 void conn_check_muted(struct conn *conn);
-/* Of one that is closed after conn_end: what has arrived and was not read would cost the peer our last
- * answer.
- */
+/* Discards unread input before a close after conn_end. Otherwise the kernel would send a reset, and the
+ * peer could lose the last response. */
 void conn_discard_input(struct conn *conn);
 
 #endif

@@ -1,10 +1,10 @@
-/* Connections that are not served for a time: muted ones, and those that come to their end. */
+/* Paused connections: muted ones, and those that close after a delay. */
 #include "broker/net/conn_internal.h"
 #include "broker/net/loop_internal.h"
 
 #include <errno.h>
 
-#define DISCARDS_MAX 8 /* a peer that floods us shall not keep the loop */
+#define DISCARDS_MAX 8 /* a flooding peer must not block the loop */
 
 static void pause_for(struct conn *conn, enum conn_pause pause, int64_t delay_ms)
 {
@@ -67,7 +67,8 @@ void conn_check_muted(struct conn *conn)
     got = recv(conn->transport.fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT);
     if (got == 0)
         conn_end_input(conn);
-    else if (got < 0 && errno != EAGAIN && errno != EINTR && errno != EIO) /* EIO: kernel TLS, no data */
+    /* kernel TLS reports EIO for a record that is not data */
+    else if (got < 0 && errno != EAGAIN && errno != EINTR && errno != EIO)
         conn_close(conn, NULL);
 }
 

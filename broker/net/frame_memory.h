@@ -1,8 +1,9 @@
-/* The memory that incomplete frames take together, over all connections of a process.
+/* Limits the memory of incomplete frames across all connections of the process.
  *
- * Of small frames it counts what has been received; a large one takes its whole length first, so that it can
- * be finished.  As in Kafka the last one may go over the limit, so that a frame larger than the limit passes,
- * too; and one may always be received, whatever the small ones hold.  Threads: any. */
+ * A small frame counts with the bytes received so far. A large frame reserves its full length first, so
+ * that it can always be completed. As in Kafka, the last reservation may exceed the limit, so a frame
+ * larger than the limit still gets through. One large frame may always be received, however much the small
+ * ones hold. Threads: any. */
 #ifndef PENSTOCK_BROKER_NET_FRAME_MEMORY_H
 #define PENSTOCK_BROKER_NET_FRAME_MEMORY_H
 
@@ -11,18 +12,19 @@
 #include <stdint.h>
 
 struct frame_memory {
-    _Atomic int64_t bytes_max; /* queued.max.request.bytes; 0 or less: no limit */
+    _Atomic int64_t bytes_max; /* queued.max.request.bytes; no limit if 0 or less */
     _Atomic int64_t bytes_held;
-    _Atomic unsigned large_frames; /* being received */
-    _Atomic unsigned waiting;      /* connections that are not read until there is memory again */
+    _Atomic unsigned large_frames; /* large frames being received */
+    _Atomic unsigned waiting;      /* connections that are not read until memory is free */
 };
 
-/* Nothing more should be received than can be used up at once. */
+/* Returns true if connections should receive only what can be consumed at once. */
 bool frame_memory_is_short(const struct frame_memory *memory);
-/* For a large frame, until frame_memory_end; the bytes stay counted.  False: others must finish first. */
+/* Reserves memory for a large frame, or returns false if other frames must complete first.
+ * frame_memory_end ends the reservation, but the bytes stay counted. */
 bool frame_memory_take(struct frame_memory *memory, size_t bytes);
 void frame_memory_end(struct frame_memory *memory);
-/* What is there already, or (negative) is no more. */
+/* Counts bytes that are already allocated, or with a negative number, bytes that were freed. */
 void frame_memory_count(struct frame_memory *memory, int64_t bytes);
 
 #endif

@@ -1,4 +1,4 @@
-/* What comes in on a connection: bytes become frames, offered to the owner in order. */
+/* A connection's input: splits bytes into frames and offers them to the owner in order. */
 #include "broker/net/conn_internal.h"
 #include "broker/net/loop_internal.h"
 #include "common/bytes.h"
@@ -8,16 +8,17 @@
 #include <string.h>
 #include <sys/ioctl.h>
 
-#define STARVED_CHECK_MS 5 /* other loops free memory without telling */
+#define STARVED_CHECK_MS 5 /* polled, because other loops free memory without notice */
 #define GATHER_BYTES_MAX                                                                                     \
-    (32u * 1024) /* an incomplete frame up to this size is copied in front of the bytes that come next */
-#define PENDING_LEAD_BYTES 48u /* before a pending buffer: see LOOP_READ_ALIGNMENT */
+/* An incomplete frame up to this size is copied in front of the next bytes in the loop's buffer. */
+(32u * 1024)
+#define PENDING_LEAD_BYTES 48u /* padding before a pending buffer; see LOOP_READ_ALIGNMENT */
 #define KEPT_BYTES_FREE                                                                                      \
-    (8u * 1024) /* an incomplete frame up to this size does not count in the frame memory */
+    (8u * 1024) /* An incomplete frame up to this size does not count in the frame memory. */
 
-/* The socket is silent about bytes that the transport has received already: they are taken at the end of this
- * turn. */
-static void want_buffered(struct conn *conn)
+    /* The socket does not signal bytes that the transport has already buffered, so they are taken at the end
+     * of this turn. */
+    static void want_buffered(struct conn *conn)
 {
     if (conn->reading && !conn->closing && transport_buffered(&conn->transport) > 0 &&
         list_is_empty(&conn->resume_link))
@@ -40,9 +41,9 @@ void conn_update_reading(struct conn *conn)
     }
 }
 
-/* ---- the common memory of incomplete frames ---- */
+/* ---- the shared memory of incomplete frames ---- */
 
-/* Counts the pending buffer as it is now.  Ends the claim of a large frame. */
+/* Counts the pending buffer at its current size, and ends the reservation of a large frame. */
 static void count_pending(struct conn *conn)
 {
     struct frame_memory *memory = conn->context->limits.frame_memory;
@@ -59,7 +60,7 @@ static void count_pending(struct conn *conn)
     conn->held_bytes = bytes;
 }
 
-/* Claims memory for the whole of a large frame.  False: it has to wait. */
+/* Reserves memory for a whole large frame. Returns false if the connection must wait. */
 static bool take_frame_memory(struct conn *conn, size_t bytes)
 {
     struct frame_memory *memory = conn->context->limits.frame_memory;
@@ -67,7 +68,7 @@ static bool take_frame_memory(struct conn *conn, size_t bytes)
     if (bytes <= conn->held_bytes)
         return true;
     if (conn->starved_bytes == 0 && atomic_load(&memory->waiting) > 0)
-        return false; /* others were first */
+        return false; /* other connections have waited longer */
     if (!frame_memory_take(memory, bytes - conn->held_bytes))
         return false;
     conn->takes_large = true;
@@ -76,7 +77,7 @@ static bool take_frame_memory(struct conn *conn, size_t bytes)
     return true;
 }
 
-/* Stops reading the frame until others have finished theirs. */
+/* Stops reading until other connections have completed their frames. */
 static void starve(struct conn *conn, size_t bytes)
 {
     struct loop *loop = conn->loop;
@@ -117,12 +118,12 @@ void loop_starved_check(struct loop_timer *timer)
             return;
         }
         conn_end_starving(conn);
-        conn->active_us = conn->held_since_us; /* it was not the peer that kept us waiting */
+        conn->active_us = conn->held_since_us; /* the delay was not the peer's fault */
         conn_update_reading(conn);
     }
 }
 
-/* A peer must not keep others waiting by sending its frame slowly, or not at all. */
+/* A peer must not keep other connections waiting by sending its frame slowly or not at all. */
 bool conn_hogs_frame_memory(const struct conn *conn, int64_t now_us)
 {
     const struct conn_limits *limits = &conn->context->limits;
@@ -164,7 +165,7 @@ static bool reserve_pending(struct conn *conn, size_t capacity)
     return true;
 }
 
-/* Keeps what could not be consumed.  `from` may lie in the pending buffer itself. */
+/* Keeps the bytes that could not be consumed. `from` may point into the pending buffer itself. */
 static void keep_rest(struct conn *conn, const uint8_t *from, size_t length)
 {
     if (conn->closing)
@@ -217,7 +218,7 @@ bool conn_set_low_water(struct conn *conn, size_t bytes)
     return setsockopt(conn->transport.fd, SOL_SOCKET, SO_RCVLOWAT, &lowat, sizeof lowat) == 0;
 }
 
-/* Offers every whole frame in [at, at + length), until the owner wants no more.  Returns how many bytes are
+/* Offers each complete frame in [at, at + length) until the owner declines. Returns the number of bytes
  * left. */
 static size_t offer_frames(struct conn *conn, uint8_t *at, size_t length)
 {
@@ -240,7 +241,7 @@ static size_t offer_frames(struct conn *conn, uint8_t *at, size_t length)
         verdict = context->owner->on_frame(conn, at + FRAME_PREFIX_BYTES, (size_t)frame_length);
         if (verdict == FRAME_CLOSE) {
             conn_set_fate(conn, CONN_FATE_REFUSED);
-            conn_close(conn, NULL); /* the owner has said why */
+            conn_close(conn, NULL); /* the owner has logged the reason */
             break;
         }
         if (verdict == FRAME_WAIT) {
@@ -274,7 +275,8 @@ static void consume(struct conn *conn, uint8_t *at, size_t length)
         conn_update_reading(conn);
 }
 
-/* Bytes still missing of the frame in the pending buffer; 0: its length is not known yet. */
+/* Returns the bytes still missing from the frame in the pending buffer, or 0 if its length is not yet
+ * known. */
 static size_t missing_bytes(const struct conn *conn)
 {
     size_t have = conn->pending_length - conn->pending_at;
@@ -297,7 +299,8 @@ void conn_end_input(struct conn *conn)
     conn_update_reading(conn);
 }
 
-/* 0: end of stream or failure, nothing more will come; negative: nothing now. */
+/* Returns 0 at the end of the stream or after a failure, and a negative number if nothing is available
+ * now. */
 static ssize_t receive(struct conn *conn, void *to, size_t room)
 {
     ssize_t got = transport_receive(&conn->transport, to, room);
@@ -317,7 +320,7 @@ static ssize_t receive(struct conn *conn, void *to, size_t room)
     return 0;
 }
 
-/* The buffer of a large frame grows as its bytes come: a length alone takes no memory. */
+/* The buffer of a large frame grows as its bytes arrive, so a length prefix by itself allocates nothing. */
 static void receive_large(struct conn *conn, size_t missing, size_t room_max, bool claims)
 {
     size_t have = conn->pending_length - conn->pending_at;
@@ -348,8 +351,8 @@ static void receive_large(struct conn *conn, size_t missing, size_t room_max, bo
         consume(conn, conn->pending, conn->pending_length);
 }
 
-/* How much may be read of a small frame while memory is short.  0: its rest stays in the socket until all of
- * it is there. */
+/* Returns how much of a small frame may be read while memory is short. With 0, the rest stays in the
+ * socket until all of it has arrived. */
 static size_t scarce_room(struct conn *conn, size_t missing)
 {
     bool woken = conn->awaits;
@@ -363,7 +366,8 @@ static size_t scarce_room(struct conn *conn, size_t missing)
     if (missing > 0 && ioctl(conn->transport.fd, FIONREAD, &readable) == 0 && (size_t)readable >= missing)
         return missing;
     conn->awaits = missing > 0 && !woken && conn_set_low_water(conn, missing);
-    /* woken too early: the peer is closing, or waits for room in our socket, which it gets when we read */
+    /* After an early wake-up, read anyway: the peer is closing, or it is waiting for room in the receive
+     * buffer. */
     return conn->awaits ? 0 : KEPT_BYTES_FREE;
 }
 
@@ -380,13 +384,14 @@ static void receive_small(struct conn *conn, size_t room)
     if (got <= 0)
         return;
     consume(conn, buffer, have + (size_t)got);
-    /* not while memory is short, and not where the socket's bytes are not the frames' bytes */
+    /* Do not coalesce while memory is short, or if the socket's bytes differ from the frames' bytes (TLS). */
     if (conn->frames > frames_before && room == SIZE_MAX && conn->transport.kind->buffered == NULL)
         conn_coalesce(conn, (unsigned)(conn->frames - frames_before),
                       have + (size_t)got - (conn->pending_length - conn->pending_at));
 }
 
-/* A large frame is mostly followed by another one of its size, which is received where it can stay. */
+/* A large frame is usually followed by another of the same size, so receive that straight into its final
+ * buffer. */
 static void receive_another_large(struct conn *conn)
 {
     ssize_t got;
@@ -418,7 +423,8 @@ static void receive_input(struct conn *conn)
     have = conn->pending_length - conn->pending_at;
     large = missing + have > LOOP_READ_BYTES;
     if (!large && (conn->awaits || frame_memory_is_short(conn->context->limits.frame_memory))) {
-        /* what a transport has buffered the socket does not have: such a frame is claimed like a large one */
+        /* The socket's low-water mark cannot see bytes that the transport has buffered, so such a frame
+         * reserves memory like a large one. */
         large = missing > 0 && conn->transport.kind->buffered != NULL;
         room = large ? missing : scarce_room(conn, missing);
     }

@@ -13,22 +13,22 @@
 #include <sys/ioctl.h>
 #include <sys/resource.h>
 
-#define PEER_MS_MAX      30000 /* whatever is configured */
-#define SILENCE_MS_MAX   2000  /* while others wait for a place */
+#define PEER_MS_MAX      30000 /* caps the configured value */
+#define SILENCE_MS_MAX   2000  /* applies while HANDSHAKES_MAX is reached */
 #define CHECK_MS         500
-#define NICENESS         5 /* more than the loops have */
+#define NICENESS         5 /* relative to the event loops */
 #define REASON_BYTES_MAX 1000u
-#define COMPLAINTS       64u /* remembered by each thread */
+#define COMPLAINTS       64u /* logged failures that each thread remembers */
 #define SILENT_US        60000000
 
-/* A client that cannot get in tries again and again. */
+/* Rate-limits a log line, because a client that cannot connect keeps retrying. */
 struct complaint {
     uint64_t cause; /* hash of the peer's host and the reason */
     int64_t silent_until_us;
     unsigned left_out;
 };
 
-/* One thread. */
+/* One handshake thread. */
 struct handshaker {
     struct handshakes *all;
     struct loop *loop;
@@ -41,7 +41,7 @@ struct handshaker {
 struct handshakes {
     int64_t peer_us_max;
     _Atomic unsigned open;
-    _Atomic unsigned next; /* handshaker, in turn */
+    _Atomic unsigned next; /* selects the thread, round-robin */
     unsigned count;
     struct handshaker at[];
 };
@@ -106,10 +106,10 @@ static void go_on_shaking(evutil_socket_t fd, short what, void *arg)
     else
         fail(handshake, buf_view(&reason));
     buf_free(&reason);
-    sched_yield(); /* a lower priority alone lets a loop wait until our slice of time is over */
+    sched_yield(); /* with a lower priority alone, a loop would wait until this time slice ends */
 }
 
-/* Whether it is the peer's turn, and not ours. */
+/* Returns true if the socket has no unread bytes, so the delay is the peer's. */
 static bool peer_is_silent(const struct handshake *handshake)
 {
     int readable = 0;
@@ -147,21 +147,21 @@ static void begin(struct mail *mail)
         handshake->prepare(handshake);
     handshake->begun_us = clock_monotonic_us(handshaker->loop->clock);
     list_push_back(&handshaker->open, &handshake->link);
-    wait_for_peer(handshake, TRANSPORT_WAITS_TO_RECEIVE); /* the client speaks first */
+    wait_for_peer(handshake, TRANSPORT_WAITS_TO_RECEIVE); /* the client sends first */
     if (handshaker->loop->stopping)
         finish(handshake, false);
     else if (handshaker->check_timer.node.index == HEAP_NOWHERE)
         loop_timer_start(handshaker->loop, &handshaker->check_timer, CHECK_MS);
 }
 
-/* On Linux a priority is a thread's. */
+/* Names the thread and lowers its priority. On Linux, priorities are per thread. */
 static void give_way(struct mail *mail)
 {
     struct handshaker *handshaker = CONTAINER_OF(mail, struct handshaker, start_mail);
     char name[16];
 
     if (handshaker->loop->stopping)
-        return; /* and this is another thread */
+        return; /* the mail is then delivered on another thread */
     snprintf(name, sizeof name, "handshake-%u", loop_index(handshaker->loop) % 1000);
     pthread_setname_np(pthread_self(), name);
     setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + NICENESS);

@@ -1,9 +1,9 @@
-/* How encrypted connections begin: both sides agree on keys.
+/* Runs the TLS handshakes of new connections.
  *
- * That takes up to a millisecond of computing for each, so it has threads of its own, which give way to
- * others: a thousand clients that come at once do not hold up those that are served.  Bounds: the number
- * under way, and the time that a peer may take; when there are too many, whoever keeps us waiting goes first.
- * Failures are logged, one line a minute for each address and reason. */
+ * A handshake takes up to a millisecond of CPU time, so handshakes have their own low-priority threads: a
+ * thousand clients that connect at once do not delay established connections. Both the number of
+ * handshakes in progress and their duration are limited. When there are too many, silent peers are dropped
+ * first. Failures are logged once a minute per address and reason. */
 #ifndef PENSTOCK_BROKER_NET_HANDSHAKES_H
 #define PENSTOCK_BROKER_NET_HANDSHAKES_H
 
@@ -17,21 +17,21 @@
 #include <event2/event_struct.h>
 #include <sys/socket.h>
 
-#define HANDSHAKES_MAX 1024u /* under way */
+#define HANDSHAKES_MAX 1024u /* in progress */
 
 struct handshakes;
 
-/* Embedded by its owner, who fills the first four and keeps it until `done`. */
+/* The owner embeds it, sets the first four fields and keeps it until `done`. */
 struct handshake {
     struct transport *transport;
     const struct sockaddr_storage *peer;
-    /* Called first, by the same thread as `done`: to make the transport, which takes a while, too.  NULL: it
-     * is there. */
+    /* Called first, on the same thread as `done`, to create the transport, which is also slow. NULL if the
+     * transport already exists. */
     void (*prepare)(struct handshake *handshake);
-    /* The transport is ready, or has failed and is to be closed.  Thread: one of the handshakes'; or, when
-     * they are stopped, the one that does it. */
+    /* Reports that the transport is ready, or that it has failed and must be closed. Runs on a handshake
+     * thread, or on the thread that calls handshakes_stop. */
     void (*done)(struct handshake *handshake, bool ready);
-    /* the handshakes' own */
+    /* private */
     struct mail mail;
     struct handshaker *handshaker;
     struct event event;
@@ -39,15 +39,15 @@ struct handshake {
     int64_t begun_us;
 };
 
-/* Nobody may take longer than peer_ms_max, or PEER_MS_MAX if that is less. */
+/* A handshake may take at most peer_ms_max, or PEER_MS_MAX if that is less. */
 MUST_CHECK enum pst_status handshakes_new(const struct clock *clock, unsigned thread_count,
                                           int64_t peer_ms_max, struct handshakes **ret);
-/* Any thread.  There are enough: new connections should wait in the kernel. */
+/* Returns true if new connections should wait in the kernel's queue. Any thread. */
 bool handshakes_are_full(const struct handshakes *handshakes);
-/* Any thread.  Never blocks, never fails. */
+/* Any thread. Never blocks and never fails. */
 void handshakes_begin(struct handshakes *handshakes, struct handshake *handshake);
-/* After the threads that begin any have ended.  All that are under way fail. */
-void handshakes_stop(struct handshakes *handshakes); /* NULL is fine */
-void handshakes_free(struct handshakes *handshakes); /* stopped; NULL is fine */
+/* Fails all handshakes in progress. Call it after the threads that call handshakes_begin have ended. */
+void handshakes_stop(struct handshakes *handshakes); /* accepts NULL */
+void handshakes_free(struct handshakes *handshakes); /* after handshakes_stop; accepts NULL */
 
 #endif

@@ -4,13 +4,14 @@
 
 #include <malloc.h>
 
-#define CHECK_MS       2000        /* or a thousand times what looking takes, as it blocks malloc */
+#define CHECK_MS       2000        /* at least 1000 times the duration of a check, which blocks malloc */
 #define FREE_BYTES_MAX (16u << 20) /* kept for the next requests */
-/* A page stays as long as anything in it is in use, and removed files are remembered for a minute. */
+/* Trims are repeated because a page stays as long as any part of it is in use, and deleted files are
+ * remembered for a minute. */
 #define AGAIN_MS       (INT64_C(2) * 60 * 1000)
 #define AGAIN_MS_MAX   (INT64_C(60) * 60 * 1000)
 
-/* Other C libraries do not tell what is free: nothing is trimmed there. */
+/* Other C libraries do not report the free heap, so nothing is trimmed there. */
 #ifdef __GLIBC__
 #if __GLIBC_PREREQ(2, 33)
 #define HEAP_TELLS
@@ -53,7 +54,7 @@ bool heap_trim_is_due(struct heap_trim *trim, size_t free_bytes, int64_t now_ms)
     return true;
 }
 
-/* Thread: a worker. */
+/* Runs on a worker. */
 static void look_at_heap(struct worker_job *job)
 {
     struct heap_trim *trim = CONTAINER_OF(job, struct heap_trim, job);
@@ -63,7 +64,7 @@ static void look_at_heap(struct worker_job *job)
     if (heap_trim_is_due(trim, heap_free_bytes(), begun_us / 1000))
         give_back();
     taken_us = clock_monotonic_us(trim->clock) - begun_us;
-    trim->wait_ms = taken_us < CHECK_MS ? CHECK_MS : taken_us; /* as many ms as it took us */
+    trim->wait_ms = taken_us < CHECK_MS ? CHECK_MS : taken_us; /* one ms for each microsecond taken */
     loop_post(trim->loop, &trim->mail);
 }
 

@@ -1,7 +1,7 @@
-/* Gives freed memory back to the system, which malloc keeps otherwise: after many topics were deleted, or
- * many connections had large frames.
+/* Returns freed memory to the system, which malloc would otherwise keep: for example after many topics
+ * were deleted, or many connections had large frames.
  *
- * A worker looks every two seconds how much is free.  Thread: the loop's. */
+ * A worker checks the amount of free heap every two seconds. Threads: the loop's. */
 #ifndef PENSTOCK_BROKER_NET_HEAP_TRIM_H
 #define PENSTOCK_BROKER_NET_HEAP_TRIM_H
 
@@ -14,21 +14,22 @@ struct heap_trim {
     struct workers *workers;
     const struct clock *clock;
     struct loop_timer timer;
-    int64_t wait_ms; /* until the next look */
+    int64_t wait_ms; /* until the next check */
     struct mail mail;
     struct worker_job job;
-    size_t free_low; /* bytes free in the heap at some moment since the last trim: what is more was in use */
+    size_t free_low; /* the least free heap since the last trim; any excess has been in use */
     bool was_high;
-    int64_t again_ms; /* the next trim, though no more is free than after the last one */
-    int64_t pause_ms; /* between such trims; 0: there is none */
+    int64_t again_ms; /* when to trim again even if the free heap has not grown */
+    int64_t pause_ms; /* interval of these repeated trims; 0 if there are none */
 };
 
-/* Once, any thread.  It ends with the loop; `trim` outlives loop and workers. */
+/* Call it once, on any thread. Trimming ends with the loop. `trim` must outlive the loop and the workers. */
 void heap_trim_start(struct heap_trim *trim, struct loop *loop, struct workers *workers,
                      const struct clock *clock);
 
-/* One look.  Much must be free at two in a row: once may be just between two requests.  After that the trim
- * is repeated, ever more rarely. */
+/* Runs one check, and returns true if the heap should be trimmed. Much memory must be free in two
+ * consecutive checks, because a single check may fall between two requests. After that the trim is
+ * repeated at growing intervals. */
 bool heap_trim_is_due(struct heap_trim *trim, size_t free_bytes, int64_t now_ms);
 
 #endif

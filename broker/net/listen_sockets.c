@@ -13,7 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define ATTEMPTS_MAX 16 /* a port that is free in one family may be taken in the other */
+#define ATTEMPTS_MAX 16 /* a port that is free for one address family may be taken in the other */
 
 static in_port_t *port_of(struct sockaddr_storage *address)
 {
@@ -29,7 +29,7 @@ uint16_t socket_port(int fd)
     return getsockname(fd, (struct sockaddr *)&address, &length) == 0 ? ntohs(*port_of(&address)) : 0;
 }
 
-/* Before listen(): a connection may be there at once, and the size of its window is chosen as it begins. */
+/* Call it before listen(): a connection may arrive at once, and its TCP window is chosen when it starts. */
 static void set_options(int fd, const struct socket_options *options)
 {
     int one = 1;
@@ -45,7 +45,7 @@ static void set_options(int fd, const struct socket_options *options)
                    sizeof options->receive_buffer_bytes);
 }
 
-/* -1: errno says why not. */
+/* Returns the socket, or -1 with errno set. */
 static int listen_at_address(const struct addrinfo *at, uint16_t port, int backlog,
                              const struct socket_options *options)
 {
@@ -72,7 +72,7 @@ static int listen_at_address(const struct addrinfo *at, uint16_t port, int backl
     return -1;
 }
 
-/* Names often have an address twice. */
+/* A name often resolves to the same address twice. */
 static bool address_came_before(const struct addrinfo *found, const struct addrinfo *at)
 {
     for (const struct addrinfo *other = found; other != at; other = other->ai_next)
@@ -81,7 +81,7 @@ static bool address_came_before(const struct addrinfo *found, const struct addri
     return false;
 }
 
-/* 0, or the error of an address that is this machine's and cannot be had. */
+/* Returns 0, or the errno of a local address that cannot be bound. */
 static int listen_at_all(const struct addrinfo *found, uint16_t port, int backlog,
                          const struct socket_options *options, struct listen_sockets *ret)
 {

@@ -13,22 +13,22 @@
 
 #define ACCEPTS_PER_TURN 64
 #define PAUSE_MS         100      /* after running out of descriptors or connections */
-#define SILENT_US        60000000 /* without being full, before it is logged again */
+#define SILENT_US        60000000 /* time without being full before that is logged again */
 
 struct listener {
     struct conn_context context;
-    struct conn_context inside; /* of connections that are our own */
+    struct conn_context inside; /* for internal connections */
     struct loop *const *loops;
-    _Atomic unsigned loop_count; /* publishes the loops */
+    _Atomic unsigned loop_count; /* storing it publishes `loops` */
     struct gate gate;
     int32_t (*admit)(void *arg, const struct sockaddr_storage *peer);
     void *admit_arg;
     struct list unwelcome;
     struct tls_context *(*tls)(void *data);
     struct handshakes *handshakes;
-    int descriptor_max; /* connections get only lower ones */
+    int descriptor_max; /* connections may use only lower descriptors */
     _Atomic unsigned next_loop;
-    int64_t silent_until_us; /* until then it is not logged that there are too many connections */
+    int64_t silent_until_us; /* "listener.full" is not logged before this time */
     struct congestion congestion;
     struct listen_sockets sockets;
     int backlog;
@@ -36,7 +36,7 @@ struct listener {
     struct loop_timer pause_timer;
 };
 
-/* A connection that is held for a while and not served: its client shall not try again at once. */
+/* A rejected connection that is held open for a while, so that its client does not retry at once. */
 struct unwelcome {
     struct list link;
     struct loop_timer timer;
@@ -48,10 +48,10 @@ struct arrival {
     struct mail mail;
     struct loop *loop;
     const struct conn_context *context;
-    void *data; /* of the connection */
+    void *data; /* the connection's conn_data */
     struct transport transport;
     struct sockaddr_storage peer;
-    struct tls_context *tls; /* referenced, until `transport` has it */
+    struct tls_context *tls; /* a reference, until `transport` takes it over */
     struct handshake handshake;
 };
 
@@ -99,8 +99,8 @@ static void agreed(struct handshake *handshake, bool ready)
         refuse_arrival(arrival);
 }
 
-/* Up and down again.  Clients open two connections, one to ask for the brokers and one for their work: always
- * upwards, the work of all would be on every second loop. */
+/* Goes up through the loops and back down. Clients open two connections, one for bootstrap and one for
+ * their work. With plain round-robin, all the work would be on every second loop. */
 static struct loop *choose_loop(struct listener *listener)
 {
     unsigned count = listener->loop_count;
@@ -135,7 +135,7 @@ static void hold_unserved(struct listener *listener, int fd, int32_t hold_ms)
     loop_timer_start(listener->loops[0], &unwelcome->timer, hold_ms);
 }
 
-/* Counts it.  False: it was closed, or will be. */
+/* Counts the connection. Returns false if it was rejected, and is closed or will be. */
 static bool is_welcome(struct listener *listener, int fd, const struct sockaddr_storage *peer,
                        int64_t *ret_pause_ms)
 {
@@ -273,7 +273,7 @@ static void on_acceptable(evutil_socket_t fd, short what, void *arg)
             LOG_ERROR("listener.paused", "reason=\"%s\" pause_ms=%d", strerror(errno), PAUSE_MS);
             pause_accepting(listener, PAUSE_MS);
         }
-        return; /* none left, or the first one was closed again */
+        return; /* the queue is empty, or its first connection was aborted */
     }
 }
 
@@ -290,8 +290,8 @@ static void start_accepting(struct mail *mail)
     free(start);
 }
 
-/* The kernel gives the lowest free descriptor.  The last eighth is left to files: a log that cannot open its
- * next segment is worse than a peer that has to try again. */
+/* The kernel always returns the lowest free descriptor. The last eighth is reserved for files, because a
+ * log that cannot open its next segment is worse than a client that has to retry. */
 static int descriptor_max(void)
 {
     struct rlimit limit;

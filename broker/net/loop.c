@@ -86,7 +86,8 @@ fail:
     return status;
 }
 
-/* One turn: events, then what they put off.  *more: some of that is left, so the next turn does not wait. */
+/* Runs one turn: the events, then the work that they deferred. Sets *more if work is left, so that the
+ * next turn does not block. */
 static void run_turn(struct loop *loop, bool *more)
 {
     event_base_loop(loop->base, EVLOOP_ONCE | (*more ? EVLOOP_NONBLOCK : 0));
@@ -159,7 +160,7 @@ void loop_stop(struct loop *loop)
         pthread_join(loop->thread, NULL);
         loop->started = false;
     }
-    /* `wake` may still be in the mailbox, and it ends with this function */
+    /* `wake` may still be in the mailbox, and it lives on this stack frame. */
     loop_deliver_late(loop);
 }
 
@@ -169,7 +170,7 @@ void loop_free(struct loop *loop)
         return;
     BUG_ON(loop->started);
     if (loop->box != NULL) {
-        loop_deliver_late(loop); /* what workers posted after the stop */
+        loop_deliver_late(loop); /* mail that workers posted after the stop */
         event_del(&loop->box_event);
         event_del(&loop->timer_event);
     }
@@ -216,7 +217,7 @@ void loop_timer_start(struct loop *loop, struct loop_timer *timer, int64_t delay
 
 void loop_timer_stop(struct loop *loop, struct loop_timer *timer)
 {
-    heap_remove(&loop->timers, &timer->node); /* the event stays and may find nothing to do */
+    heap_remove(&loop->timers, &timer->node); /* the event stays armed and may find nothing to do */
 }
 
 void loop_set_turn_end(struct loop *loop, void (*turn_end)(void *arg), void *arg)

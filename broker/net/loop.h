@@ -1,7 +1,8 @@
-/* One event loop: a thread with an event base, a mailbox, timers and the buffers its connections share.
+/* One event loop: a thread with an event base, a mailbox, timers and the buffers that its connections
+ * share.
  *
- * Only its thread touches what a loop owns (connections, timers, buffers); others post mail.  A loop never
- * blocks: no fsync, no read from disk, no lock held across I/O. */
+ * Only the loop's thread touches its connections, timers and buffers; other threads post mail. A loop
+ * never blocks: no fsync, no read from disk, no lock held across I/O. */
 #ifndef PENSTOCK_BROKER_NET_LOOP_H
 #define PENSTOCK_BROKER_NET_LOOP_H
 
@@ -18,25 +19,25 @@ struct loop;
 MUST_CHECK enum pst_status loop_new(unsigned index, const struct clock *clock, struct loop **ret);
 /* Starts the thread, named "loop-N". */
 MUST_CHECK enum pst_status loop_start(struct loop *loop);
-/* Closes the connections and ends the thread; then delivers the mail that is left, on the caller's thread.
- * Also for a loop that never started.  Thread: any other. */
+/* Closes the connections and ends the thread, then delivers the remaining mail on the caller's thread.
+ * Also works for a loop that never started. Call it from any other thread. */
 void loop_stop(struct loop *loop);
-/* After loop_stop: delivers what was posted since.  Thread: the one that calls loop_free. */
+/* Delivers the mail that was posted after loop_stop. Call it on the thread that calls loop_free. */
 void loop_deliver_late(struct loop *loop);
-/* After workers_drain, when nobody posts any more.  Delivers the last mail. */
+/* Delivers the last mail and frees the loop. Call it after workers_drain, when no thread posts any more. */
 void loop_free(struct loop *loop);
 
 unsigned loop_index(const struct loop *loop);
-bool loop_is_current(const struct loop *loop);        /* the calling thread is this loop's */
+bool loop_is_current(const struct loop *loop);        /* true on the loop's own thread */
 void loop_post(struct loop *loop, struct mail *mail); /* any thread */
 
-/* What it has done since it was started.  Any thread, until loop_stop. */
+/* Totals since the loop started. Any thread may read them until loop_stop. */
 struct loop_counts {
     uint64_t frames; /* received */
-    int64_t busy_us; /* processor time */
+    int64_t busy_us; /* CPU time */
 };
 struct loop_counts loop_counts(const struct loop *loop);
-/* What has come and gone by one listener's connections: its struct listener_settings has the number. */
+/* Traffic is counted per listener, by the `number` in struct listener_settings. */
 #define LOOP_LISTENERS_MAX 16u
 struct loop_traffic {
     uint64_t received_bytes;
@@ -44,7 +45,7 @@ struct loop_traffic {
 };
 struct loop_traffic loop_traffic(const struct loop *loop, unsigned listener);
 
-/* One-shot timers.  Embedded by their owner; loop thread only. */
+/* A one-shot timer, which its owner embeds. Use it only on the loop's thread. */
 struct loop_timer {
     void (*expired)(struct loop_timer *timer);
     int64_t due_us;
@@ -52,10 +53,11 @@ struct loop_timer {
 };
 void loop_timer_init(struct loop_timer *timer, void (*expired)(struct loop_timer *timer));
 void loop_timer_start(struct loop *loop, struct loop_timer *timer,
-                      int64_t delay_ms);                           /* restarts a running one */
-void loop_timer_stop(struct loop *loop, struct loop_timer *timer); /* harmless when idle */
+                      int64_t delay_ms);                           /* Restarts the timer if it is running. */
+void loop_timer_stop(struct loop *loop, struct loop_timer *timer); /* does nothing if it is not running */
 
-/* Called at the end of each turn, for work that is cheaper when done once for all its events. */
+/* Sets a callback for the end of each turn, for work that is cheaper when done once for all events of the
+ * turn. */
 void loop_set_turn_end(struct loop *loop, void (*turn_end)(void *arg), void *arg);
 
 #endif

@@ -1,4 +1,4 @@
-/* What leaves a connection: its slots in order, memory and ranges of files. */
+/* A connection's output: sends its slots in order, from memory and from file ranges. */
 #include "broker/net/conn_internal.h"
 #include "broker/net/loop_internal.h"
 #include "common/bug.h"
@@ -14,15 +14,16 @@
 #include <unistd.h>
 
 #define SEND_TURN_BYTES                                                                                      \
-    (1024u * 1024)               /* from files, for one connection: a fast consumer must not hold up others */
-#define SLICE_INLINE_BYTES 4096u /* up to here copying costs less than sendfile */
+/* File bytes per connection and turn, so that a fast consumer does not delay other connections. */
+(1024u * 1024)
+#define SLICE_INLINE_BYTES 4096u /* up to this size, copying is cheaper than sendfile */
 #define WARM_STEP_BYTES    (128u * 1024)
 #define IOVECS_MAX         64
 #define SLOTS_POOLED_MAX   1024u
 
-/* ---- slots ---- */
+    /* ---- slots ---- */
 
-static struct response_slot *slot_new(struct loop *loop)
+    static struct response_slot *slot_new(struct loop *loop)
 {
     struct response_slot *slot;
 
@@ -85,7 +86,7 @@ static void want_flush(struct conn *conn)
         list_push_back(&conn->loop->to_flush, &conn->flush_link);
 }
 
-/* Fetch answers leave before Produce answers. */
+/* Fetch responses are sent before Produce responses. */
 static void want_flush_first(struct conn *conn)
 {
     if (conn->closing)
@@ -100,13 +101,13 @@ void conn_resume(struct conn *conn)
         list_push_back(&conn->loop->to_resume, &conn->resume_link);
 }
 
-/* Copies small slices that are in the page cache to their places in `bytes`, so that one send carries all.
- * False: nothing has changed. */
+/* Copies small cached slices into `bytes`, so that one send carries the whole response. Returns false if
+ * it changed nothing. */
 static bool inline_slices(struct buf *bytes, const struct response_slice *slices, unsigned count)
 {
     uint8_t copy[SLICE_INLINE_BYTES];
     size_t total = 0;
-    size_t end = bytes->length; /* of what has not been moved yet */
+    size_t end = bytes->length; /* end of the bytes not yet moved */
 
     for (unsigned i = 0; i < count; i++) {
         /* cppcheck-suppress legacyUninitvar ; preadv2 fills it */
@@ -180,7 +181,7 @@ void conn_slot_skip(struct response_slot *slot)
     struct conn *conn = slot->conn;
 
     slot_free(conn, slot);
-    want_flush(conn); /* answers after it may leave now */
+    want_flush(conn); /* later responses may be sent now */
     conn_resume(conn);
 }
 
@@ -248,12 +249,12 @@ static void wait_writable(struct conn *conn)
 }
 
 enum send_result {
-    SEND_MORE,  /* go on */
+    SEND_MORE,  /* continue sending */
     SEND_PAUSE, /* an event or a worker continues */
-    SEND_DONE,  /* nothing left that is filled */
+    SEND_DONE,  /* no filled slot is left */
 };
 
-/* The kernel took nothing; errno says why. */
+/* Handles a send that the kernel rejected; errno has the reason. */
 static enum send_result send_refused(struct conn *conn)
 {
     if (errno == EINTR)
@@ -311,8 +312,8 @@ static void warm_done(struct mail *mail)
     want_flush(conn);
 }
 
-/* Thread: a worker.  readahead() alone is a hint, so the range is read, too.  The slot does not change while
- * conn->warming. */
+/* Runs on a worker. readahead() is only a hint, so the range is also read. The slot does not change while
+ * conn->warming is set. */
 static void warm_slice(struct worker_job *job)
 {
     struct conn *conn = CONTAINER_OF(job, struct conn, warm_job);
@@ -338,7 +339,7 @@ static void warm_slice(struct worker_job *job)
 static void start_warming_slice(struct conn *conn)
 {
     conn->warming = true;
-    conn->unsent_since_us = 0; /* not the peer, but our disk is slow */
+    conn->unsent_since_us = 0; /* the disk is slow, not the peer */
     conn->warm_mail.deliver = warm_done;
     conn->warm_job = (struct worker_job){.run = warm_slice};
     workers_submit(conn->context->workers, &conn->warm_job);
@@ -363,19 +364,19 @@ static enum send_result send_slice(struct conn *conn, struct response_slot *slot
     size_t length = slice->length_bytes - slot->slice_sent;
     ssize_t sent;
 
-    if (*budget == 0) { /* it is the turn of others */
+    if (*budget == 0) { /* give other connections their turn */
         wait_writable(conn);
         return SEND_PAUSE;
     }
     if (length > *budget)
         length = *budget;
-    /* asked once only, as a range past the end of the file never gets into the page cache */
+    /* Check only once, because a range past the end of the file never gets into the page cache. */
     if (!slice->hot && !conn->warmed && !page_cache_holds(slice->fd, position, length)) {
         start_warming_slice(conn);
         return SEND_PAUSE;
     }
     conn->warmed = false;
-    /* the loop's read buffer is free while a connection is flushed */
+    /* The loop's read buffer is free while a connection is flushed. */
     sent = transport_send_file(&conn->transport, slice->fd, position, length, conn->loop->read_buffer,
                                LOOP_READ_BYTES);
     if (sent < 0)
@@ -393,7 +394,7 @@ static enum send_result send_slice(struct conn *conn, struct response_slot *slot
     return SEND_MORE;
 }
 
-/* sendfile cannot say that more follows: the few bytes after a slice would leave in a packet of their own and
+/* sendfile has no MSG_MORE. Without the cork, the few bytes after a slice would go in their own packet and
  * wake the peer twice. */
 static void set_cork(struct conn *conn, int on)
 {

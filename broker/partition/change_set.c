@@ -6,7 +6,7 @@
 
 struct watch {
     _Atomic unsigned references;
-    pthread_mutex_t lock; /* for all below, and what `struct watched` has */
+    pthread_mutex_t lock; /* guards the fields below and all entries */
     struct list changed;
     unsigned changed_count;
     struct watch_waiter *waiter;
@@ -39,7 +39,7 @@ void watch_unref(struct watch *watch)
     free(watch);
 }
 
-/* `lock`. */
+/* The caller holds `lock`. */
 static void unmark_changed(struct watched *watched)
 {
     if (list_is_empty(&watched->link))
@@ -48,7 +48,7 @@ static void unmark_changed(struct watched *watched)
     watched->watch->changed_count--;
 }
 
-/* `lock`. */
+/* The caller holds `lock`. */
 static void mark_changed(struct watched *watched)
 {
     if (!list_is_empty(&watched->link))
@@ -57,7 +57,7 @@ static void mark_changed(struct watched *watched)
     watched->watch->changed_count++;
 }
 
-/* ---- what partitions say ---- */
+/* ---- callbacks from partitions ---- */
 
 /* The caller holds `lock`. */
 static void mark_changed_and_wake(struct watched *watched)
@@ -93,15 +93,15 @@ static void watched_has_gone(struct partition_waiter *waiter)
     struct watched *watched = CONTAINER_OF(waiter, struct watched, waiter);
     struct watch *watch = watched->watch;
 
-    /* One critical section: once watch_remove sees no partition, it does not wait for this call, and its
-     * caller may free `watched`. */
+    /* This must be one critical section: once watch_remove sees no partition, it does not wait for this
+     * call, and its caller may free the entry. */
     pthread_mutex_lock(&watch->lock);
     watched->partition = NULL;
     mark_changed_and_wake(watched);
     pthread_mutex_unlock(&watch->lock);
 }
 
-/* ---- partitions ---- */
+/* ---- entries ---- */
 
 void watch_add(struct watch *watch, struct watched *watched, struct partition *partition)
 {

@@ -26,13 +26,13 @@ struct move {
     struct uuid topic_id;
     int32_t partition;
     const struct log_dir *from;
-    bool given_up;          /* writer: control thread, under the mutex */
-    bool switching;         /* the same */
-    enum pst_status status; /* of the copy */
-    bool moved;             /* control thread */
+    bool given_up;          /* written by the control thread, under the mutex */
+    bool switching;         /* written by the control thread, under the mutex */
+    enum pst_status status; /* result of the copy */
+    bool moved;             /* control thread only */
     struct worker_job copying;
     struct worker_job finishing;
-    struct metadata_directory_assignment target; /* what the intent says */
+    struct metadata_directory_assignment target; /* the argument of the metadata operation */
     struct metadata_intent intent;
 };
 
@@ -41,13 +41,13 @@ struct replica_moves {
     struct workers *workers;
     _Atomic bool stopping;
     struct worker_job checkpointing;
-    _Atomic bool checkpoint_due; /* checkpointing is queued */
-    pthread_mutex_t mutex;       /* the list; taken before the registry's lock */
+    _Atomic bool checkpoint_due; /* `checkpointing` is queued */
+    pthread_mutex_t mutex;       /* guards `list`; taken before the registry's lock */
     struct list list;            /* struct move */
-    struct pace pace;            /* of all copies together; under the mutex */
+    struct pace pace;            /* limits all copies together; guarded by the mutex */
 };
 
-/* ---- the switch ---- */
+/* ---- switching to the copy ---- */
 
 static void set_switching(struct move *move, bool switching)
 {
@@ -56,7 +56,7 @@ static void set_switching(struct move *move, bool switching)
     pthread_mutex_unlock(&move->moves->mutex);
 }
 
-/* Appends wait meanwhile.  A failure, or a stop in the middle, leaves the partition where it was. */
+/* Appends wait during the switch. A failure or a shutdown in the middle leaves the partition where it was. */
 static void switch_over(struct move *move, struct partition *partition)
 {
     struct log *log;
@@ -66,20 +66,21 @@ static void switch_over(struct move *move, struct partition *partition)
     move->moved = log_move_finish(move->copy, &move->topic_id, partition_leader_epoch(partition), &log,
                                   &text) == PST_OK;
     if (move->moved) {
-        (void)partition_exchange_log(partition, log); /* the one before is the move's */
+        (void)partition_exchange_log(partition, log); /* the move owns the old log */
         log_move_leave(move->copy);
         LOG_INFO("partition.moved", "topic=%s partition=%d dir=%s", move->topic, move->partition,
                  log_dir_path(log_dir_of(log)));
     } else {
-        partition_notify(partition); /* it takes appends again */
+        partition_notify(partition); /* appends are accepted again */
     }
     free(text);
     set_switching(move, false);
 }
 
-/* ---- a move ---- */
+/* ---- steps of a move ---- */
 
-/* A recovery of a moved log shall not begin at its start.  At a stop the manager writes the checkpoints. */
+/* Writes checkpoints, so that recovery of a moved log need not begin at its first segment. At shutdown the
+ * log manager writes them instead. */
 static void run_checkpoint(struct worker_job *job)
 {
     struct replica_moves *moves = CONTAINER_OF(job, struct replica_moves, checkpointing);
@@ -89,7 +90,7 @@ static void run_checkpoint(struct worker_job *job)
         log_manager_forget_deleted(moves->settings.logs);
 }
 
-/* One for all that have moved until it runs. */
+/* One checkpoint job covers all moves that finish before it runs. */
 static void checkpoint_soon(struct replica_moves *moves)
 {
     if (atomic_exchange(&moves->checkpoint_due, true))
@@ -118,7 +119,7 @@ static void report_move_failure(const struct move *move, const char *reason)
              reason);
 }
 
-/* The partition may have been deleted, and the move given up, since the intent was sent. */
+/* The partition may have been deleted, and the move cancelled, since the metadata operation was submitted. */
 static void target_noted(struct metadata_intent *intent)
 {
     struct move *move = CONTAINER_OF(intent, struct move, intent);
@@ -132,7 +133,7 @@ static void target_noted(struct metadata_intent *intent)
         if (!move->given_up && !move->moves->stopping)
             switch_over(move, partition);
         partition_unref(partition);
-        if (!move->moved) /* the metadata was told of another directory */
+        if (!move->moved) /* the metadata now names the wrong directory */
             settings->move_failed(settings->arg);
     }
     end_move(move);
@@ -163,7 +164,8 @@ static void run_finish(struct worker_job *job)
         return;
     }
     if (move->status == PST_OK && !move->given_up && !move->moves->stopping) {
-        /* before the copy takes over: when a crash leaves both in place, the metadata says which one stays */
+        /* Update the metadata before the copy takes over: if a crash leaves both directories, the metadata
+         * decides which one stays. */
         move->target = (struct metadata_directory_assignment){
             move->topic_id, move->partition,
             log_dir_id(log_manager_dir(settings->logs, log_move_dir(move->copy)))};
@@ -176,7 +178,7 @@ static void run_finish(struct worker_job *job)
     end_move(move);
 }
 
-/* Whether the copies are faster than they shall be; not when this one has been given up. */
+/* Returns true if the copies exceed their rate limit and this move has not been cancelled. */
 static bool move_is_ahead(struct move *move, uint64_t bytes)
 {
     struct replica_moves *moves = move->moves;
@@ -244,7 +246,7 @@ static void give_up_move(struct move *move)
     log_move_stop(move->copy);
 }
 
-/* NULL: it stays where it is. */
+/* Returns NULL if the partition is not being moved. */
 static struct move *find_move(struct replica_moves *moves, const struct partition *partition)
 {
     LIST_FOR_EACH (link, &moves->list) {
@@ -257,7 +259,7 @@ static struct move *find_move(struct replica_moves *moves, const struct partitio
     return NULL;
 }
 
-/* ---- asked from outside ---- */
+/* ---- public functions ---- */
 
 static int16_t find_dir(const struct log_manager *logs, struct str path, unsigned *ret)
 {
@@ -283,7 +285,7 @@ static int16_t begin_to(struct replica_moves *moves, const struct partition *par
         give_up_move(move);
     if (log_dir_of(partition_log(partition)) == log_manager_dir(moves->settings.logs, dir))
         return KAFKA_NONE;
-    if (!log_manager_is_complete(moves->settings.logs)) /* the partition might be in one of those, too */
+    if (!log_manager_is_complete(moves->settings.logs)) /* an unreadable log directory might hold it too */
         return KAFKA_KAFKA_STORAGE_ERROR;
     return begin_move(moves, partition, dir) == PST_OK ? KAFKA_NONE : KAFKA_KAFKA_STORAGE_ERROR;
 }
@@ -352,9 +354,9 @@ void replica_moves_list(struct replica_moves *moves,
     pthread_mutex_unlock(&moves->mutex);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
-/* A directory may have been cordoned since: what was on its way to it still arrives. */
+/* Resumes an interrupted move, even if its target directory has been cordoned since. */
 static void resume(void *arg, struct str topic, int32_t partition, struct log_dir *dir)
 {
     struct replica_moves *moves = arg;

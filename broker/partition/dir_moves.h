@@ -1,6 +1,6 @@
-/* Partitions on their way to another log directory: AlterReplicaLogDirs.
+/* Moves partitions between log directories (AlterReplicaLogDirs).
  *
- * Threads: control, except replica_moves_list.  The copying runs on threads of its own. */
+ * Threads: the control thread, except for replica_moves_list. Copying runs on dedicated threads. */
 #ifndef PENSTOCK_BROKER_PARTITION_DIR_MOVES_H
 #define PENSTOCK_BROKER_PARTITION_DIR_MOVES_H
 
@@ -28,22 +28,23 @@ struct replica_moves_settings {
     void *arg;
     struct workers *control;
     const struct broker_options
-        *options; /* replica.alter.log.dirs.io.max.bytes.per.second, looked at all the time */
+        *options; /* replica.alter.log.dirs.io.max.bytes.per.second is reread while copying */
     const struct clock *clock;
 };
 
-/* Goes on with what the last stop has interrupted.  PST_NOMEM, PST_IO. */
+/* Resumes the moves that the last shutdown interrupted. Fails with PST_NOMEM or PST_IO. */
 MUST_CHECK enum pst_status replica_moves_start(const struct replica_moves_settings *settings,
                                                struct replica_moves **ret);
-/* Lets the copies end; to be called while the control thread still runs.  NULL is fine. */
+/* Stops the copies and waits for them. Call it while the control thread still runs. Accepts NULL. */
 void replica_moves_stop(struct replica_moves *moves);
-/* After the control thread has ended. */
+/* Call it after the control thread has ended. */
 void replica_moves_free(struct replica_moves *moves);
 
-/* Begins a move; one that is under way to another directory is given up.  An error code of Kafka. */
+/* Starts a move, and cancels a move of the partition to a different directory. Returns a Kafka error code. */
 int16_t replica_moves_begin(struct replica_moves *moves, struct str topic, int32_t partition,
                             struct str path);
-/* The partition is deleted: to be called before its log is.  `moves` is NULL early in the start. */
+/* Cancels the moves of a deleted partition. Call it before deleting the log. `moves` is NULL early in
+ * startup. */
 void replica_moves_forget(struct replica_moves *moves, const struct partition *partition);
 
 struct replica_move_state {
@@ -51,13 +52,14 @@ struct replica_move_state {
     int32_t partition;
     const struct log_dir *from;
     const struct log_dir *to;
-    bool switching; /* its log is in neither for a moment */
+    bool switching; /* the log is briefly in neither directory */
     int64_t copied_bytes;
     int64_t copied_offset;
 };
 
-/* Every partition of the registry, then every move, as they are at one moment.  One that is switching may or
- * may not come with the partitions.  Any thread; the functions must not block nor call the registry. */
+/* Reports every partition of the registry and then every move, as one consistent snapshot. A partition
+ * that is switching directories may be missing from the partitions. Any thread. The callbacks must not
+ * block or call the registry. */
 void replica_moves_list(struct replica_moves *moves,
                         void (*partition_fn)(struct partition *partition, void *arg),
                         void (*move_fn)(const struct replica_move_state *state, void *arg), void *arg);

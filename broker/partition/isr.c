@@ -29,9 +29,10 @@ static struct follower *find_follower(const struct replication *replication, int
     return NULL;
 }
 
-/* ---- who leads ---- */
+/* ---- leadership ---- */
 
-/* Nothing is known of a follower until it fetches.  Members of the ISR get as long as others to come. */
+/* The leader knows nothing about a follower until it fetches. An ISR member gets replica.lag.time.max.ms
+ * for its first fetch. */
 static struct follower new_follower(int32_t id, bool in_sync, int64_t now_ms)
 {
     return (struct follower){.id = id,
@@ -45,7 +46,7 @@ static struct follower new_follower(int32_t id, bool in_sync, int64_t now_ms)
                              .caught_up_ms = in_sync ? now_ms : NEVER_MS};
 }
 
-/* `anew`: what was known of them is forgotten. */
+/* With `anew`, discards the previous state of the followers. */
 static bool take_followers(struct replication *replication, const struct replication_env *env,
                            const struct metadata_partition *assigned, bool anew, int64_t now_ms)
 {
@@ -94,7 +95,7 @@ static enum replication_turn lead(struct replication *replication, const struct 
 
     if (!take_followers(replication, env, assigned, begins, now_ms))
         return TURN_FAILED;
-    /* The same partition epoch again tells nothing of the set that we may have proposed after it. */
+    /* A repeated partition epoch says nothing about an ISR that the leader has proposed since. */
     if (begins || assigned->partition_epoch > replication->partition_epoch)
         commit_isr(replication, assigned->isr, assigned->isr_count);
     if (!begins)
@@ -177,7 +178,7 @@ static bool is_caught_up(const struct follower *follower, const struct replicati
            (follower->caught_up_ms != NEVER_MS && now_ms - follower->caught_up_ms <= env->lag_max_ms);
 }
 
-/* In the life in which it has fetched. */
+/* The follower must have fetched in its current broker incarnation. */
 static bool may_join(const struct follower *follower, const struct replication_env *env)
 {
     struct replica_broker broker = env->find_broker(env->arg, follower->id);
@@ -186,9 +187,9 @@ static bool may_join(const struct follower *follower, const struct replication_e
            (follower->broker_epoch == -1 || follower->broker_epoch == broker.epoch);
 }
 
-/* An expansion that is proposed counts already, a shrinking not yet: whichever the controller has taken,
- * nobody who may be elected is passed.  Who is about to join is waited for as well, but not who has yet to
- * reach the mark. */
+/* The high watermark waits for both the committed and the proposed ISR. Whichever the controller has
+ * committed, it never passes a replica that can be elected. It also waits for a follower that is about to
+ * join, but not for one that has yet to reach the high watermark. */
 static bool is_waited_for(const struct replication *replication, const struct replication_env *env,
                           const struct follower *follower, int64_t end_offset, int64_t now_ms)
 {
@@ -202,8 +203,8 @@ bool replication_move_mark(struct replication *replication, const struct replica
 {
     int64_t mark = end_offset;
 
-    /* Below the minimum it stands still: so who has left since stays eligible, having all there is below the
-     * mark. */
+    /* Below min.insync.replicas the high watermark stands still. A replica that has left the ISR since
+     * then still has every committed record, so it stays eligible. */
     if (replication->role != REPLICA_LEADS || replication_lacks_replicas(replication))
         return false;
     for (int32_t i = 0; i < replication->follower_count && mark > replication->high_watermark; i++) {
@@ -238,7 +239,7 @@ int64_t replication_start_everywhere(const struct replication *replication, cons
     return start_offset;
 }
 
-/* ---- who is in sync ---- */
+/* ---- ISR membership ---- */
 
 static void propose(struct replication *replication, const bool *members)
 {
@@ -246,7 +247,7 @@ static void propose(struct replication *replication, const bool *members)
         struct follower *follower = &replication->followers[i];
 
         follower->proposed = members[i];
-        follower->proposed_epoch = follower->broker_epoch; /* a later life may lack what this one has */
+        follower->proposed_epoch = follower->broker_epoch; /* a later incarnation may have fewer records */
     }
     replication->isr_state = ISR_PROPOSED;
     replication->isr_change++;
@@ -261,7 +262,7 @@ static void propose_with(struct replication *replication, const struct follower 
     propose(replication, members);
 }
 
-/* It has all there is below `offset`. */
+/* The follower has every record below fetch->offset. */
 static void note_progress(struct follower *follower, const struct follower_fetch *fetch, int64_t end_offset,
                           int64_t now_ms)
 {
@@ -269,7 +270,7 @@ static void note_progress(struct follower *follower, const struct follower_fetch
         follower->caught_up_ms = now_ms;
     else if (follower->has_come && fetch->offset >= follower->our_end &&
              follower->fetched_ms > follower->caught_up_ms)
-        follower->caught_up_ms = follower->fetched_ms; /* under steady load it never has the very end */
+        follower->caught_up_ms = follower->fetched_ms; /* under steady load it never reaches the end */
     follower->has_come = true;
     follower->broker_epoch = fetch->broker_epoch;
     follower->start_offset = fetch->log_start_offset;
@@ -290,7 +291,7 @@ int16_t replication_take_fetch(struct replication *replication, const struct rep
     *ret_diverging = (struct epoch_end){-1, -1};
     if (error != KAFKA_NONE)
         return error;
-    if (follower == NULL) /* it knows more than we do, or less */
+    if (follower == NULL) /* the follower's metadata is newer or older than the leader's */
         return KAFKA_UNKNOWN_LEADER_EPOCH;
     if (fetch->offset < log->start_offset || (fetch->last_epoch >= 0 && log->last.epoch < 0))
         return KAFKA_OFFSET_OUT_OF_RANGE;
@@ -302,7 +303,7 @@ int16_t replication_take_fetch(struct replication *replication, const struct rep
     if (fetch->offset > log->end_offset)
         return KAFKA_OFFSET_OUT_OF_RANGE;
     if (fetch->broker_epoch != -1 && fetch->broker_epoch < env->find_broker(env->arg, follower->id).epoch)
-        return KAFKA_NOT_LEADER_OR_FOLLOWER; /* from an earlier life */
+        return KAFKA_NOT_LEADER_OR_FOLLOWER; /* sent by an earlier incarnation */
     note_progress(follower, fetch, log->end_offset, now_ms);
     if (replication->isr_state == ISR_COMMITTED && !follower->in_sync &&
         follower->end_offset >= replication->high_watermark &&
@@ -365,14 +366,14 @@ void replication_isr_answered(struct replication *replication, const struct isr_
         return;
     switch (error) {
     case KAFKA_NONE:
-        if (committed->leader_epoch != replication->leader_epoch) { /* a reassignment has ended with it */
+        if (committed->leader_epoch != replication->leader_epoch) { /* it completed a reassignment */
             replication->isr_state = ISR_IN_DOUBT;
             break;
         }
         commit_isr(replication, committed->isr, committed->isr_count);
         replication->partition_epoch = committed->partition_epoch;
         break;
-    case KAFKA_INELIGIBLE_REPLICA: /* for sure it was not taken */
+    case KAFKA_INELIGIBLE_REPLICA: /* certainly not committed */
     case KAFKA_OPERATION_NOT_ATTEMPTED:
         for (int32_t i = 0; i < replication->follower_count; i++)
             replication->followers[i].proposed = false;
@@ -386,12 +387,12 @@ void replication_isr_answered(struct replication *replication, const struct isr_
     case KAFKA_NEW_LEADER_ELECTED:
         replication->isr_state = ISR_IN_DOUBT;
         break;
-    default: /* again */
+    default: /* send it again */
         break;
     }
 }
 
-/* ---- following ---- */
+/* ---- as follower ---- */
 
 bool replication_accepts(const struct replication *replication, const struct follow_answer *answer,
                          int64_t end_offset, enum follow_outcome *ret_outcome)
@@ -399,17 +400,17 @@ bool replication_accepts(const struct replication *replication, const struct fol
     *ret_outcome = FOLLOW_ON;
     if (replication->role != REPLICA_FOLLOWS || answer->leader_epoch != replication->leader_epoch ||
         answer->offset != end_offset)
-        return false; /* something has changed since it was asked */
+        return false; /* the state has changed since the request */
     switch (answer->error) {
     case KAFKA_NONE:
         if (answer->diverging_epoch < 0 || answer->diverging_end_offset >= 0)
             return true;
-        *ret_outcome = FOLLOW_LATER; /* no leader says that */
+        *ret_outcome = FOLLOW_LATER; /* no correct leader sends this */
         return false;
     case KAFKA_OFFSET_OUT_OF_RANGE:
         *ret_outcome = FOLLOW_ANEW;
         return false;
-    case KAFKA_FENCED_LEADER_EPOCH: /* others know more than we do */
+    case KAFKA_FENCED_LEADER_EPOCH: /* this broker's metadata is out of date */
         *ret_outcome = FOLLOW_WHEN_TOLD;
         return false;
     default: /* normal for a moment after an election, or in a new topic */

@@ -1,9 +1,10 @@
-/* One replica of a partition, as leader or as follower: who is in sync, how far the high watermark may go,
- * where a log has to be cut.  Kafka's rules (classes Partition and Replica).
+/* The replication rules for one replica, as leader or follower: ISR membership, the high watermark, and
+ * where to truncate a log. They follow Kafka's classes Partition and Replica.
  *
- * Pure: no log, lock, clock or thread.  Its owner says what happened and what its log's end is, and does what
- * comes back.  Times are monotonic milliseconds.  With one replica there are no followers: the mark is the
- * log's end, and nothing here is asked on the way of a produce or a fetch. */
+ * This is a pure state machine without log, lock, clock or thread. The owner reports events together with
+ * its log end offset, and acts on the results. Times are monotonic milliseconds. A partition with one
+ * replica has no followers: its high watermark is the log end offset, and neither produce nor fetch calls
+ * these functions. */
 #ifndef PENSTOCK_BROKER_PARTITION_ISR_H
 #define PENSTOCK_BROKER_PARTITION_ISR_H
 
@@ -13,102 +14,103 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* A partition with more replicas is neither led nor followed. */
+/* The broker neither leads nor follows a partition with more replicas. */
 #define REPLICAS_MAX 64
 
-/* What the metadata says of another broker. */
+/* Another broker's state in the metadata. */
 struct replica_broker {
-    int64_t epoch; /* -1: not registered, or fenced */
-    bool leaving;  /* in a controlled shutdown */
+    int64_t epoch; /* -1 if the broker is fenced or not registered */
+    bool leaving;  /* in controlled shutdown */
 };
 
 struct replication_env {
     int32_t node_id;
     int64_t lag_max_ms; /* replica.lag.time.max.ms */
     void *arg;
-    struct replica_broker (*find_broker)(void *arg,
-                                         int32_t broker_id); /* quick: asked at each fetch of a replica */
+    /* Must be fast: it is called for every follower fetch. */
+    struct replica_broker (*find_broker)(void *arg, int32_t broker_id);
 };
 
 enum replica_role {
-    REPLICA_IDLE, /* nobody leads, or we are no replica */
+    REPLICA_IDLE, /* there is no leader, or this broker is not a replica */
     REPLICA_LEADS,
     REPLICA_FOLLOWS,
 };
 
-/* What is known of another replica while we lead. */
+/* The leader's view of one follower. */
 struct follower {
     int32_t id;
-    bool in_sync;           /* by the controller's last word */
-    bool proposed;          /* in the set that is proposed, or in doubt */
-    int64_t proposed_epoch; /* its broker epoch when it was proposed */
-    int64_t broker_epoch;   /* of its last fetch; -1: it says none, or has not come */
-    bool has_come;          /* has fetched under this leader epoch */
+    bool in_sync;           /* in the ISR that the controller last committed */
+    bool proposed;          /* in the proposed ISR, which may be in doubt */
+    int64_t proposed_epoch; /* its broker epoch at the time of the proposal */
+    int64_t broker_epoch;   /* from its last fetch; -1 if absent or it has not fetched */
+    bool has_come;          /* it has fetched in this leader epoch */
     int64_t start_offset;
-    int64_t end_offset;   /* -1 until it comes */
-    int64_t our_end;      /* at its last fetch */
-    int64_t fetched_ms;   /* the last time */
-    int64_t caught_up_ms; /* the last time it had all there was */
+    int64_t end_offset;   /* -1 until its first fetch */
+    int64_t our_end;      /* the leader's log end offset at its last fetch */
+    int64_t fetched_ms;   /* time of its last fetch */
+    int64_t caught_up_ms; /* when it last had the leader's whole log */
 };
 
 enum isr_state {
     ISR_COMMITTED,
-    ISR_PROPOSED, /* until the controller answers */
-    ISR_IN_DOUBT, /* it may have been taken: the metadata will tell */
+    ISR_PROPOSED, /* until the controller responds */
+    ISR_IN_DOUBT, /* the controller may have committed the proposal; the metadata will show */
 };
 
 struct replication {
     enum replica_role role;
-    int32_t leader; /* METADATA_NO_LEADER: none */
+    int32_t leader; /* METADATA_NO_LEADER if there is none */
     int32_t leader_epoch;
     int32_t partition_epoch;
-    int32_t min_in_sync; /* as the topic has it; asks for no more replicas than there are */
+    int32_t min_in_sync; /* min.insync.replicas, not yet capped at the number of replicas */
     int64_t high_watermark;
-    int64_t epoch_start; /* where our leader epoch began */
-    int32_t led_since;   /* the first leader epoch of ours since which nobody else has changed our log */
+    int64_t epoch_start; /* start offset of this leader's epoch */
+    int32_t led_since;   /* first epoch of this broker's uninterrupted leadership */
     enum isr_state isr_state;
-    uint32_t isr_change; /* counts proposals */
+    uint32_t isr_change; /* number of proposals so far */
     int32_t follower_count;
-    struct follower *followers; /* all other replicas while we lead */
+    struct follower *followers; /* all other replicas, while this broker leads */
 };
 
-/* high_watermark: what was known before, 0: nothing. */
+/* `high_watermark` is the last known value, or 0 if there is none. */
 void replication_init(struct replication *replication, int64_t high_watermark);
 void replication_free(struct replication *replication);
 
-/* ---- who leads ---- */
+/* ---- leadership ---- */
 
 enum replication_turn {
-    TURN_NONE,    /* goes on as before */
-    TURN_LEADS,   /* under a new epoch: the log notes where it begins, then replication_begin_epoch */
-    TURN_FOLLOWS, /* under a new epoch */
+    TURN_NONE, /* the role and the leader epoch are unchanged */
+    /* Leader in a new epoch. The caller records the epoch in the log, then calls replication_begin_epoch. */
+    TURN_LEADS,
+    TURN_FOLLOWS, /* follower in a new epoch */
     TURN_IDLE,
-    TURN_FAILED, /* out of memory, or too many replicas: idle */
+    TURN_FAILED, /* out of memory or too many replicas; the replica is idle */
 };
 
-/* What the metadata says.  What is older than we know changes nothing but min_in_sync. */
+/* Applies the partition's state from the metadata. Outdated state changes only min_in_sync. */
 enum replication_turn replication_assign(struct replication *replication, const struct replication_env *env,
                                          const struct metadata_partition *assigned, int32_t min_in_sync,
                                          int64_t now_ms);
-/* Our lead begins at this offset.  Before anybody is served. */
+/* Sets the start offset of the new leader epoch. Call it before serving any request. */
 void replication_begin_epoch(struct replication *replication, int64_t end_offset);
-/* Ours included; 0: we do not lead. */
+/* Returns the ISR size including the leader, or 0 if this broker is not the leader. */
 int32_t replication_count_in_sync(const struct replication *replication);
-/* How many min.insync.replicas asks for, which is never more than there are. */
+/* Returns min.insync.replicas, capped at the number of replicas. */
 int32_t replication_needed(const struct replication *replication);
-/* We lead, and fewer are in sync than that. */
+/* Returns true if this broker is the leader and the ISR is smaller than replication_needed. */
 bool replication_lacks_replicas(const struct replication *replication);
 
-/* ---- leading ---- */
+/* ---- as leader ---- */
 
-/* An epoch and where it ends, as log_epoch_end says. */
+/* A leader epoch and its end offset, as log_epoch_end returns them. */
 struct epoch_end {
-    int32_t epoch; /* -1: unknown */
+    int32_t epoch; /* -1 if unknown */
     int64_t end_offset;
 };
 
-/* Who asks a leader believes in an epoch, -1: in none.  KAFKA_NONE, NOT_LEADER_OR_FOLLOWER,
- * FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH. */
+/* Checks the leader epoch of a request, which is -1 if the request has none. Returns KAFKA_NONE,
+ * NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH. */
 static inline int16_t replication_check_leader(bool leads, int32_t leader_epoch, int32_t asked_epoch)
 {
     if (asked_epoch != -1 && asked_epoch != leader_epoch)
@@ -116,49 +118,52 @@ static inline int16_t replication_check_leader(bool leads, int32_t leader_epoch,
     return leads ? KAFKA_NONE : KAFKA_NOT_LEADER_OR_FOLLOWER;
 }
 
-/* A Fetch of another replica. */
+/* One partition of a follower's Fetch request. */
 struct follower_fetch {
     int32_t replica_id;
-    int32_t leader_epoch; /* -1: not said */
-    int32_t last_epoch;   /* of its last records; -1: none, or not said */
-    int64_t broker_epoch; /* -1: not said */
-    int64_t offset;       /* the end of its log */
+    int32_t leader_epoch; /* -1 if absent */
+    int32_t last_epoch;   /* epoch of its last records; -1 if it has none, or absent */
+    int64_t broker_epoch; /* -1 if absent */
+    int64_t offset;       /* the follower's log end offset */
     int64_t log_start_offset;
 };
 
-/* What our log says to that. */
+/* The state of the leader's log that such a fetch is checked against. */
 struct leader_log {
     int64_t start_offset;
     int64_t end_offset;
     struct epoch_end last; /* log_epoch_end of the follower's last_epoch */
 };
 
-/* A replica fetches: once for each request.  KAFKA_NONE: it may read from there, the mark may move and
- * isr_state may be ISR_PROPOSED; with ret_diverging->epoch not below 0 its log has left ours instead, and
- * this is the answer.  Else the error for it. */
+/* Handles a follower's fetch; call it once per request. Returns the error for the response, or KAFKA_NONE.
+ * With KAFKA_NONE and ret_diverging->epoch >= 0, the follower's log has diverged and the response must
+ * report that epoch. Otherwise the follower may read from its offset, the high watermark may be able to
+ * advance, and isr_state may have become ISR_PROPOSED. */
 int16_t replication_take_fetch(struct replication *replication, const struct replication_env *env,
                                const struct follower_fetch *fetch, const struct leader_log *log,
                                int64_t now_ms, struct epoch_end *ret_diverging);
-/* Moves the high watermark as far as it may go.  To be asked after appends (where no other replica is in
- * sync), fetches, answers and ticks.  True: it has moved. */
+/* Advances the high watermark as far as possible, and returns true if it moved. Call it after follower
+ * fetches, controller responses and ticks, and after appends if no follower is in the ISR. */
 bool replication_move_mark(struct replication *replication, const struct replication_env *env,
                            int64_t end_offset, int64_t now_ms);
-/* Whether an append alone can move it: nobody else is waited for. */
+/* Returns true if the leader waits for no follower, so that an append by itself advances the high
+ * watermark. */
 bool replication_leads_alone(const struct replication *replication);
-/* Proposes to go on without replicas that lag.  About once a second: who is in sync and has everything is
- * caught up, and need not say it again at each fetch. */
+/* Proposes an ISR without the lagging followers. Call it about once a second. An ISR member that has the
+ * whole log counts as caught up, so it need not name the partition in every fetch. */
 void replication_drop_laggards(struct replication *replication, const struct replication_env *env,
                                int64_t end_offset, int64_t now_ms);
-/* The lowest log start of the replicas that live, ours included. */
+/* Returns the lowest log start offset among the live replicas, including the leader. */
 int64_t replication_start_everywhere(const struct replication *replication, const struct replication_env *env,
                                      int64_t start_offset);
 
 struct isr_member {
     int32_t id;
-    int64_t broker_epoch; /* -1: not known, or our own (the request says it) */
+    int64_t broker_epoch; /* -1 if unknown, and for the leader, whose epoch is in the request */
 };
 
-/* For AlterPartition.  LeaderRecoveryState is always 0: who leads has recovered. */
+/* The contents of an AlterPartition request. LeaderRecoveryState is always 0, because a leader has
+ * finished recovery. */
 struct isr_proposal {
     int32_t leader_epoch;
     int32_t partition_epoch;
@@ -168,7 +173,7 @@ struct isr_proposal {
     struct isr_member members[REPLICAS_MAX];
 };
 
-/* What the controller has committed. */
+/* The partition state that the controller has committed. */
 struct isr_committed {
     int32_t leader;
     int32_t leader_epoch;
@@ -178,47 +183,49 @@ struct isr_committed {
     int32_t isr_count;
 };
 
-/* False: there is none to be sent. */
+/* Returns false if there is no proposal to send. */
 bool replication_proposal(const struct replication *replication, const struct replication_env *env,
                           struct isr_proposal *ret);
-/* `error` of the partition, or of the whole request; committed: only without one.  Afterwards the mark may
- * move; with isr_state ISR_PROPOSED the same is to be sent again. */
+/* Handles an AlterPartition response. `error` is that of the partition or of the whole request;
+ * `committed` is read only if there is no error. Afterwards the high watermark may be able to advance. If
+ * isr_state is still ISR_PROPOSED, the caller must send the proposal again. */
 void replication_isr_answered(struct replication *replication, const struct isr_proposal *proposal,
                               int16_t error, const struct isr_committed *committed);
 
-/* ---- following ---- */
+/* ---- as follower ---- */
 
-/* What the leader has answered. */
+/* One partition of the leader's Fetch response. */
 struct follow_answer {
-    int32_t leader_epoch; /* these two as they were in the request */
+    int32_t leader_epoch; /* this and `offset` are copied from the request */
     int64_t offset;
     int16_t error;
     int64_t high_watermark;
     int64_t log_start_offset;
-    int32_t diverging_epoch; /* -1: none */
+    int32_t diverging_epoch; /* -1 if the logs have not diverged */
     int64_t diverging_end_offset;
     const uint8_t *records;
     size_t records_length;
-    const void *asker; /* as partition_follow_by had it */
+    const void *asker; /* the fetcher, as passed to partition_follow_by */
 };
 
 enum follow_outcome {
-    FOLLOW_ON,        /* ask for more */
-    FOLLOW_LATER,     /* ask again after replica.fetch.backoff.ms */
-    FOLLOW_ANEW,      /* the leader does not have our end: ask where its log begins and ends */
-    FOLLOW_WHEN_TOLD, /* not before the metadata says something new */
+    FOLLOW_ON,        /* fetch again now */
+    FOLLOW_LATER,     /* fetch again after replica.fetch.backoff.ms */
+    FOLLOW_ANEW,      /* offset out of range: request the leader's start and end offsets */
+    FOLLOW_WHEN_TOLD, /* do not fetch until the metadata changes */
 };
 
-/* Whether there is something to take from an answer, for a log that ends at end_offset.  False: go on as
- * ret_outcome says. */
+/* Returns true if the response applies to a log that ends at end_offset. Otherwise *ret_outcome tells the
+ * caller how to continue. */
 bool replication_accepts(const struct replication *replication, const struct follow_answer *answer,
                          int64_t end_offset, enum follow_outcome *ret_outcome);
-/* Where to cut a log that ends at end_offset.  `leaders`: what the leader answered; `ours`: our log_epoch_end
- * of that epoch. */
+/* Returns the offset at which to truncate a log that ends at end_offset. `leaders` is the diverging epoch
+ * from the response, and `ours` is the local log_epoch_end of that epoch. */
 int64_t replication_cut_at(const struct epoch_end *leaders, const struct epoch_end *ours, int64_t end_offset);
-/* The leader has said its mark, and our log ends at end_offset.  True: ours has moved. */
+/* Adopts the leader's high watermark, capped at the local end_offset. Returns true if the local one moved. */
 bool replication_follow_mark(struct replication *replication, int64_t high_watermark, int64_t end_offset);
-/* Our log was cut, or begins anew, and ends here.  Below the mark only after an unclean election. */
+/* Records the end offset after the log was truncated or restarted. It is below the high watermark only
+ * after an unclean election. */
 void replication_note_cut(struct replication *replication, int64_t end_offset);
 
 #endif

@@ -1,6 +1,6 @@
 #include "broker/partition/leader_eligibility.h"
 
-/* Controllers store these ids: they must never change. */
+/* The controllers store these ids, so they must never change. */
 static const struct uuid mark_ids[] = {
     [MARK_UNAVAILABLE] = {{'p', 'e', 'n', 's', 't', 'o', 'c', 'k', 0, 0, 0, 0, 0, 0, 0, 1}},
     [MARK_INCOMPLETE] = {{[15] = 2}},
@@ -43,7 +43,7 @@ static bool all_others_lost_records(const struct metadata_partition *partition, 
     return true;
 }
 
-/* The controllers' order of choice: the ISR, the eligible leader replicas, the last known leader. */
+/* The controller elects from the ISR, then from the eligible leader replicas, then the last known leader. */
 static bool is_next_leader(const struct metadata_partition *partition, int32_t broker_id)
 {
     if (partition->isr_count > 0)
@@ -53,7 +53,7 @@ static bool is_next_leader(const struct metadata_partition *partition, int32_t b
     return metadata_ids_have(partition->last_eligible, partition->last_eligible_count, broker_id);
 }
 
-/* The mark has removed the replica from the ISR: if it is there again, it has caught up since. */
+/* The mark removed the replica from the ISR. If the replica is in the ISR again, it has caught up since. */
 static bool has_rejoined_isr(const struct metadata_partition *partition, int32_t broker_id,
                              const struct replica_condition *condition)
 {

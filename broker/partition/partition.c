@@ -65,7 +65,7 @@ void partition_wait_unused(struct partition *partition)
     partition_end_promises(partition);
     partition_notify(partition);
     while (atomic_load_explicit(&partition->references, memory_order_acquire) > 1)
-        usleep(200); /* requests hold it for microseconds; parked fetches were just woken */
+        usleep(200); /* requests hold references for microseconds, and parked fetches were just woken */
 }
 
 struct str partition_topic(const struct partition *partition)
@@ -75,9 +75,9 @@ struct str partition_topic(const struct partition *partition)
 
 /* ---- the log ---- */
 
-/* Newcomers count in one of two places.  An exchange stores the new log, sends newcomers to the other place
- * and waits for this one to empty: whoever is counted there later has read the turn before, and reads the new
- * log after. */
+/* Pins are counted in one of two counters. An exchange stores the new log, directs new pins to the other
+ * counter, and waits for the first to reach zero. A thread that still increments the first counter
+ * afterwards chose it before the exchange, but loads the log after incrementing and so gets the new one. */
 struct log *partition_enter_any(struct partition *partition, unsigned *ret_visit)
 {
     unsigned visit = atomic_load(&partition->visit_turn) & 1;
@@ -116,11 +116,11 @@ struct log *partition_exchange_log(struct partition *partition, struct log *log)
     struct log *before = partition_swap_log(partition, log);
 
     partition_notify(partition);
-    for (int i = 0; i < 2; i++) { /* both places: somebody may have read the turn long ago */
+    for (int i = 0; i < 2; i++) { /* Drain both counters: a thread may have chosen its counter long ago. */
         unsigned visit = atomic_fetch_add(&partition->visit_turn, 1) & 1;
 
         while (atomic_load(&partition->visitors[visit]) > 0)
-            usleep(200); /* a visit ends with a request, or with a sync */
+            usleep(200); /* a pin ends with its request or its sync */
     }
     partition_publish_mark(partition);
     return before;
@@ -155,7 +155,7 @@ static enum compress_codec append_codec(const struct log_append *append)
                                  RECORD_BATCH_CODEC_MASK);
 }
 
-/* How many of them are no work for a worker; what comes after such a one must not overtake it. */
+/* Returns how many leading appends need no worker. Later appends must not overtake one that does. */
 static unsigned count_ready(const struct log *log, const struct log_append *appends, unsigned count)
 {
     unsigned ready = 0;
@@ -203,7 +203,9 @@ static void append_to_log(struct partition *partition, struct log_append *append
     for (unsigned i = taken; i < count; i++)
         refuse_partition_append(&appends[i], refusal);
     for (unsigned i = 0; i < count;
-         i++) /* whatever the role is by now: only `lock` can tell what that means */
+         /* The role may have changed by now, and only a check under `lock` can tell what that means for
+          * the ack. */
+         i++)
         appends[i].wait_for_replicas = partition->env != NULL;
     if (appended_bytes == 0)
         return;
@@ -212,7 +214,7 @@ static void append_to_log(struct partition *partition, struct log_append *append
         partition_notify(partition);
         return;
     }
-    partition_wake(partition, NEWS_FOR_REPLICAS); /* consumers see it when the others have it */
+    partition_wake(partition, NEWS_FOR_REPLICAS); /* consumers see the records once they are replicated */
     if (atomic_load_explicit(&partition->leads_alone, memory_order_relaxed))
         partition_move_mark(partition);
 }
@@ -304,8 +306,8 @@ void partition_wait(struct partition *partition, struct partition_waiter *waiter
         waiter->lose(waiter);
     } else {
         list_push_back(&partition->waiters, &waiter->link);
-        /* Ordered before the caller's second look at the log; partition_notify reads it after the
-         * publication. */
+        /* The increment is ordered before the caller's second read of the log. partition_notify reads the
+         * count after the records are published. */
         atomic_fetch_add(&partition->waiter_count, 1);
     }
     pthread_mutex_unlock(&partition->waiters_lock);

@@ -1,8 +1,8 @@
-/* Promises to those who write: their records are safe before somebody hears of them. */
+/* Acknowledgements that wait for fsync or for the ISR. */
 #include "broker/partition/partition_internal.h"
 #include "protocol/error_codes.h"
 
-/* `lock` is held; those taken out go to `ended`. */
+/* Moves the ack to `ended`. The caller holds `lock`. */
 static void end_promise(struct partition_promise *promise, int16_t error, struct list *ended)
 {
     list_remove(&promise->link);
@@ -10,7 +10,7 @@ static void end_promise(struct partition_promise *promise, int16_t error, struct
     promise->error = error;
 }
 
-/* Without locks. */
+/* The caller holds no lock. */
 void partition_tell_ended(struct list *ended)
 {
     while (!list_is_empty(ended)) {
@@ -86,7 +86,7 @@ static void flushed(struct log_flush_waiter *waiter, enum pst_status status)
     struct partition *partition = promise->partition;
 
     partition_leave(partition, promise->visit);
-    if (status == PST_OUT_OF_RANGE) /* cut: another one leads */
+    if (status == PST_OUT_OF_RANGE) /* truncated, so another broker is the leader */
         promise->done(promise, KAFKA_NOT_LEADER_OR_FOLLOWER);
     else if (status != PST_OK)
         promise->done(promise, KAFKA_KAFKA_STORAGE_ERROR);
@@ -125,7 +125,7 @@ void partition_wait_cancel(struct partition *partition, struct partition_promise
     list_init(&ended);
     pthread_mutex_lock(&partition->lock);
     LIST_FOR_EACH (link, &partition->promises) {
-        if (link == &promise->link) /* else it may be gone */
+        if (link == &promise->link) /* an ack that is not in the list may already be freed */
             end_promise(promise, KAFKA_NOT_LEADER_OR_FOLLOWER, &ended);
     }
     pthread_mutex_unlock(&partition->lock);

@@ -1,4 +1,4 @@
-/* Taking what the leader of a partition sends. */
+/* The follower's side of a partition: applies the leader's responses to the log. */
 #include "broker/partition/partition_internal.h"
 #include "common/os/logger.h"
 #include "protocol/error_codes.h"
@@ -25,7 +25,7 @@ bool partition_follow_position(struct partition *partition, struct follow_positi
 
     if (partition->env == NULL || atomic_load_explicit(&partition->deleted, memory_order_acquire))
         return false;
-    /* This log is about to be deleted and copied again: it must not rejoin the ISR. */
+    /* This log is about to be deleted and copied again, so it must not rejoin the ISR. */
     if ((atomic_load(&partition->faults) & PARTITION_HAS_GAPS) != 0 && partition_is_withdrawn(partition))
         return false;
     log = partition_enter(partition, &visit);
@@ -54,7 +54,8 @@ void partition_follow_by(struct partition *partition, const void *asker)
     pthread_mutex_unlock(&partition->lock);
 }
 
-/* `following`.  restarts: nothing of ours is left, and the log begins there. */
+/* Truncates the log. With `restarts`, deletes all of it and starts again at `offset`. The caller holds
+ * `following`. */
 static enum follow_outcome cut_log(struct partition *partition, struct log *log, int64_t offset,
                                    bool restarts)
 {
@@ -66,7 +67,8 @@ static enum follow_outcome cut_log(struct partition *partition, struct log *log,
                   partition->index, offset, pst_status_text(status));
         return status == PST_OFFLINE || status == PST_IO ? FOLLOW_WHEN_TOLD : FOLLOW_LATER;
     }
-    if (log_offsets(log).end < offset) /* it stopped at damage, and may have dropped acknowledged records */
+    /* Truncation stopped at damage, and may have dropped acknowledged records. */
+    if (log_offsets(log).end < offset)
         partition_set_incomplete(partition);
     pthread_mutex_lock(&partition->lock);
     replication_note_cut(&partition->replication, log_offsets(log).end);
@@ -93,7 +95,7 @@ static enum follow_outcome append_answer(struct partition *partition, struct log
     if (answer->records_length == 0)
         return FOLLOW_ON;
     log_append_replicated(log, &append);
-    if (append.outcome == APPEND_OK) /* without progress the leader would send the same bytes at once */
+    if (append.outcome == APPEND_OK) /* without progress the leader would resend the same bytes at once */
         return append.end_offset == answer->offset ? FOLLOW_LATER : FOLLOW_ON;
     if (append.outcome == APPEND_MOVING)
         return FOLLOW_LATER;
@@ -104,10 +106,11 @@ static enum follow_outcome append_answer(struct partition *partition, struct log
     return append.outcome == APPEND_OFFLINE ? FOLLOW_WHEN_TOLD : FOLLOW_LATER;
 }
 
-/* What it takes more answers than this to fetch is much. */
+/* A follower is catching up if it needs more responses than this to reach the high watermark. */
 #define FEW_ANSWERS 8
 
-/* `lock`.  In between it stays as it was: a partition is not to go to and fro. */
+/* Between the two thresholds the flag keeps its value, so that a partition does not flap between fetchers.
+ * The caller holds `lock`. */
 static void note_catching_up(struct partition *partition, const struct follow_answer *answer,
                              int64_t end_offset)
 {
@@ -119,7 +122,7 @@ static void note_catching_up(struct partition *partition, const struct follow_an
         partition->catches_up = true;
 }
 
-/* What the leader says of its own log. */
+/* Adopts the leader's high watermark and log start offset. */
 static void take_marks(struct partition *partition, struct log *log, const struct follow_answer *answer)
 {
     int64_t start_offset;
@@ -136,7 +139,7 @@ static void take_marks(struct partition *partition, struct log *log, const struc
         log_raise_start(log, answer->log_start_offset, &start_offset) != PST_OK)
         LOG_DEBUG("partition.start.failed", "topic=%s partition=%" PRId32 " offset=%" PRId64,
                   partition->topic, partition->index,
-                  answer->log_start_offset); /* the next answer has it, too */
+                  answer->log_start_offset); /* the next response carries the offset again */
     if (moved)
         partition_notify(partition);
 }
@@ -151,7 +154,7 @@ static enum follow_outcome take_answer(struct partition *partition, struct log *
     if (partition->asker == answer->asker)
         accepts = replication_accepts(&partition->replication, answer, log_offsets(log).end, &outcome);
     else
-        outcome = partition->asker == NULL ? FOLLOW_ON : FOLLOW_WHEN_TOLD; /* somebody else goes on */
+        outcome = partition->asker == NULL ? FOLLOW_ON : FOLLOW_WHEN_TOLD; /* the other fetcher continues */
     pthread_mutex_unlock(&partition->lock);
     if (!accepts)
         return outcome;
@@ -191,7 +194,7 @@ enum follow_outcome partition_follow_ends(struct partition *partition, const voi
     if (log != NULL) {
         int64_t end_offset = log_offsets(log).end;
 
-        outcome = FOLLOW_LATER; /* it has our end after all, by now */
+        outcome = FOLLOW_LATER; /* the local end offset is in the leader's range by now */
         if (!follows(partition, asker, leader_epoch))
             outcome = FOLLOW_ON;
         else if (leader_end < end_offset)

@@ -1,4 +1,4 @@
-/* Who leads a partition, and what its leader knows of the other replicas. */
+/* Leadership changes of a partition, and the leader's view of its followers. */
 #include "broker/partition/isr_counts.h"
 #include "broker/partition/partition_internal.h"
 #include "common/os/logger.h"
@@ -13,7 +13,7 @@ static int64_t partition_now_ms(const struct partition *partition)
 
 /* ---- the high watermark ---- */
 
-/* `lock`.  Says what others read without it. */
+/* Updates the flags that other threads read without a lock. The caller holds `lock`. */
 static void publish_replication(struct partition *partition)
 {
     const struct replication *replication = &partition->replication;
@@ -25,7 +25,7 @@ static void publish_replication(struct partition *partition)
     atomic_store(&partition->lacks_replicas, replication_lacks_replicas(replication));
 }
 
-/* `lock`.  True: it has moved. */
+/* Returns true if the high watermark moved. The caller holds `lock`. */
 static bool move_mark(struct partition *partition, struct log *log, struct list *ended)
 {
     struct replication *replication = &partition->replication;
@@ -127,9 +127,9 @@ int32_t partition_choose_replica(struct partition *partition, int64_t offset,
     return best;
 }
 
-/* ---- who leads ---- */
+/* ---- leadership ---- */
 
-/* A broker that is alone leads everything, whoever had replicas before. */
+/* A standalone broker leads every partition, even one that used to have other replicas. */
 static void assign_alone(struct partition *partition, const struct metadata_partition *assigned,
                          int32_t min_in_sync)
 {
@@ -140,7 +140,7 @@ static void assign_alone(struct partition *partition, const struct metadata_part
     atomic_store(&partition->lacks_replicas, assigned->isr_count < wanted);
 }
 
-/* The log's mark follows its end while there is no other replica. */
+/* Without other replicas, the log's high watermark tracks its end offset. */
 static void set_log_mark(struct replication *replication, struct log *log, bool was_sole)
 {
     bool is_sole = replication->role == REPLICA_LEADS && replication->follower_count == 0;
@@ -150,7 +150,7 @@ static void set_log_mark(struct replication *replication, struct log *log, bool 
     log_set_high_watermark(log, is_sole ? -1 : replication->high_watermark);
 }
 
-/* `lock`. */
+/* The caller holds `lock`. */
 static void take_role(struct partition *partition, enum replication_turn turn, struct log *log)
 {
     struct replication *replication = &partition->replication;
@@ -168,8 +168,8 @@ static void take_role(struct partition *partition, enum replication_turn turn, s
         log_follow(log);
 }
 
-/* `lock`.  Promises that end go to `ended`.  Returns for whom it is news: where the same one goes on leading,
- * no replica has to be woken, and thousands of partitions may come into sync at the same time. */
+/* Moves finished acks to `ended`, and returns which waiters to wake. Followers are not woken if the leader
+ * stays the same, because thousands of partitions may change their ISR at once. The caller holds `lock`. */
 static enum partition_news assign_role(struct partition *partition, const struct metadata_partition *assigned,
                                        int32_t min_in_sync, struct list *ended)
 {
@@ -182,7 +182,8 @@ static enum partition_news assign_role(struct partition *partition, const struct
     if (replication->role != REPLICA_LEADS) {
         partition_break_promises(partition, ended);
         atomic_store(&partition->is_led, false);
-    } else if (replication->follower_count > 0) { /* an append that has not seen it is below the first mark */
+        /* An append that misses this flag lies below the first high watermark. */
+    } else if (replication->follower_count > 0) {
         atomic_store(&partition->has_followers, true);
     }
     if (turn != TURN_NONE)
@@ -191,7 +192,7 @@ static enum partition_news assign_role(struct partition *partition, const struct
     if (log != NULL) {
         set_log_mark(replication, log, was_sole);
         if (!move_mark(partition, log, ended))
-            partition_keep_promises(partition, ended); /* the other replicas may be gone */
+            partition_keep_promises(partition, ended); /* the followers may have been removed */
     }
     atomic_store(&partition->leader, replication->leader);
     atomic_store(&partition->leader_epoch, replication->leader_epoch);
@@ -202,14 +203,14 @@ static enum partition_news assign_role(struct partition *partition, const struct
     return turn == TURN_NONE ? NEWS_FOR_CONSUMERS : NEWS_FOR_ALL;
 }
 
-/* An assignment that waits for a worker. */
+/* An assignment that is deferred until a worker has applied the leader's response. */
 struct put_off {
-    struct metadata_partition assigned; /* as far as replication_assign reads it */
+    struct metadata_partition assigned; /* only the fields that replication_assign reads */
     int32_t min_in_sync;
-    int32_t ids[]; /* of the replicas, then of those in sync */
+    int32_t ids[]; /* the replicas, then the ISR */
 };
 
-/* `lock`.  False: out of memory. */
+/* Returns false if out of memory. The caller holds `lock`. */
 static bool put_off_assignment(struct partition *partition, const struct metadata_partition *assigned,
                                int32_t min_in_sync)
 {
@@ -280,7 +281,7 @@ void partition_end_taking(struct partition *partition)
     struct put_off *put_off;
     struct list ended;
     unsigned visit;
-    struct log *log = partition_enter_any(partition, &visit); /* it stays open while its role changes */
+    struct log *log = partition_enter_any(partition, &visit); /* keeps the log open while its role changes */
 
     list_init(&ended);
     pthread_mutex_lock(&partition->lock);
@@ -300,7 +301,7 @@ void partition_end_taking(struct partition *partition)
     partition_notify(partition);
 }
 
-/* `lock`. */
+/* The caller holds `lock`. */
 static void tell_mark(const struct replication *replication, struct log *log)
 {
     if (log == NULL)
@@ -359,9 +360,9 @@ int16_t partition_check_write(const struct partition *partition, bool replicated
     return KAFKA_NONE;
 }
 
-/* ---- other replicas ---- */
+/* ---- followers ---- */
 
-/* `lock`. */
+/* The caller holds `lock`. */
 static void want_isr(struct partition *partition)
 {
     const struct partition_env *env = partition->env;
@@ -370,7 +371,7 @@ static void want_isr(struct partition *partition)
         env->isr_wanted(env->replicas.arg, partition);
 }
 
-/* `lock`: our epoch and the log's end belong together. */
+/* The caller holds `lock`, so that the leader epoch and the log end offset are consistent. */
 static int16_t take_fetch(struct partition *partition, struct log *log, const struct follower_fetch *fetch,
                           struct epoch_end *ret_diverging)
 {
@@ -400,7 +401,7 @@ int16_t partition_note_follower(struct partition *partition, const struct follow
     int16_t error;
 
     *ret_diverging = (struct epoch_end){-1, -1};
-    if (partition->env == NULL) /* no replica is out there */
+    if (partition->env == NULL) /* a standalone broker has no followers */
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     log = partition_enter(partition, &visit);
     if (log == NULL)
@@ -443,10 +444,10 @@ void partition_isr_answered(struct partition *partition, const struct isr_propos
         want_isr(partition);
     pthread_mutex_unlock(&partition->lock);
     partition_move_mark(partition);
-    partition_wake(partition, NEWS_TO_NOTE); /* who is out of the set has to come, to be in it again */
+    partition_wake(partition, NEWS_TO_NOTE); /* a follower must fetch to rejoin the ISR */
 }
 
-/* `lock`. */
+/* The caller holds `lock`. */
 static void drop_laggards(struct partition *partition, int64_t end_offset)
 {
     uint32_t change = partition->replication.isr_change;
@@ -459,10 +460,10 @@ static void drop_laggards(struct partition *partition, int64_t end_offset)
     publish_replication(partition);
 }
 
-/* Thousands are asked each time: one visit and one lock for each. */
+/* This runs for thousands of partitions per tick, so it pins and locks only once. */
 void partition_tick(struct partition *partition)
 {
-    bool has_start = false; /* a new one */
+    bool has_start = false; /* the log start offset has changed */
     bool has_mark = false;
     struct list ended;
     unsigned visit;
@@ -477,7 +478,8 @@ void partition_tick(struct partition *partition)
         struct log_offsets offsets = log_offsets(log);
 
         drop_laggards(partition, offsets.end);
-        has_mark = move_mark(partition, log, &ended); /* who was about to join may have fallen back */
+        /* A follower that was about to join may have fallen behind. */
+        has_mark = move_mark(partition, log, &ended);
         has_start = offsets.start != partition->told_start;
         partition->told_start = offsets.start;
     }

@@ -1,4 +1,4 @@
-/* How far the replicas of a partition are, for people to look at. */
+/* Reports the replication progress of a partition for monitoring. */
 #include "broker/partition/partition_internal.h"
 
 static int64_t records_between(int64_t from, int64_t to)

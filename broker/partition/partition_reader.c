@@ -7,12 +7,12 @@
 /* ---- reading ---- */
 
 enum outcome {
-    ENOUGH, /* the records are there */
+    ENOUGH, /* the parts hold the records */
     TOO_LITTLE,
     COLD,
 };
 
-/* What one look has found. */
+/* The result of one pass over the parts. */
 struct reading {
     int64_t bytes;
     int64_t readable_bytes;
@@ -33,12 +33,12 @@ static void drop_read_records(struct partition_reader *reader)
         drop_part_records(part);
 }
 
-/* False: it cannot be read. */
+/* Returns false if the partition cannot be read. */
 static bool check_and_read(struct reader_part *part, int64_t room, bool first_whole)
 {
     int64_t length_max = part->bytes_max < room ? part->bytes_max : room;
 
-    part->cold = false; /* a log start that has risen over the offset meanwhile ends the warming */
+    part->cold = false; /* warming ends if the log start offset has passed the part's offset */
     part->status = PST_OK;
     if (part->partition == NULL || (part->reader->may_read != NULL && !part->reader->may_read(part)))
         return false;
@@ -67,8 +67,8 @@ static bool read_reader_part(struct reader_part *part, int64_t room, bool first_
     }
 }
 
-/* Toward bytes_min counts what is there, up to the part's maximum, whether or not all of it fits.  A reader
- * that has not come to the last segment never waits. */
+/* All available bytes count toward bytes_min, up to the part's maximum, even if they do not fit in the
+ * response. A reader that has not reached the last segment never waits. */
 static int64_t count_readable(const struct reader_part *part)
 {
     int64_t readable = part->read.fetch.readable_bytes;
@@ -82,9 +82,9 @@ static int64_t count_readable(const struct reader_part *part)
     return readable > part->read.fetch.slice.length_bytes ? readable : part->read.fetch.slice.length_bytes;
 }
 
-/* Once beside data, so that partitions which always have some do not keep others cold for ever.  Others may
- * push out again what we need, so it is tried some times; then memory or descriptors are short, and we wait.
- */
+/* A reader that already has records warms once, so that busy partitions do not keep the others cold
+ * forever. A reader without records tries several times, because other readers may evict its data. After
+ * that, memory or file descriptors must be short, and it waits. */
 static bool may_warm(const struct partition_reader *reader, const struct reading *reading)
 {
     return reading->cold && reader->warmings < (reading->bytes > 0 ? 1 : WARMINGS_MAX);
@@ -96,7 +96,7 @@ static bool is_enough(const struct partition_reader *reader, const struct readin
            (reading->cold && reading->bytes > 0) || (reader->first == NULL && reader->watch == NULL);
 }
 
-/* Records are kept only when they are ENOUGH. */
+/* Keeps the records only if the outcome is ENOUGH. */
 static enum outcome read_parts(struct partition_reader *reader)
 {
     struct reading reading = {0};
@@ -114,9 +114,9 @@ static enum outcome read_parts(struct partition_reader *reader)
     return outcome;
 }
 
-/* ---- the end ---- */
+/* ---- finishing ---- */
 
-/* The last one who refers to the reader calls its owner back: the loop, a wake under way or a worker. */
+/* The last user of the reader calls done(): the loop, a wake-up in flight, or a worker. */
 static void finish_reader(struct partition_reader *reader)
 {
     if (!reader->warming && !atomic_load(&reader->is_woken))
@@ -130,7 +130,7 @@ static void end_reader(struct partition_reader *reader)
         if (reader->watch != NULL)
             watch_wait_end(reader->watch, &reader->watching);
         for (struct reader_part *part = reader->first; part != NULL; part = part->next)
-            if (part->partition != NULL) /* one that a watch has lost may be among them */
+            if (part->partition != NULL) /* a partition that the change set has lost is NULL */
                 partition_wait_end(part->partition, &part->waiter);
         loop_timer_stop(reader->loop, &reader->timer);
     }
@@ -201,7 +201,7 @@ static void time_is_over(struct loop_timer *timer)
     wake_reader(reader);
 }
 
-/* A watch hears of a partition from its first answer on only. */
+/* The parts need their own waiters, because a change set covers a partition only after its first response. */
 static void park(struct partition_reader *reader)
 {
     reader->parked = true;
@@ -216,7 +216,7 @@ static void park(struct partition_reader *reader)
 
 /* ---- warming ---- */
 
-/* Thread: a worker.  As much as the reader may hold: of a thousand cold partitions the others come later. */
+/* Runs on a worker. Loads at most bytes_max, so that of a thousand cold partitions the rest come later. */
 static void warm(struct worker_job *job)
 {
     struct partition_reader *reader = CONTAINER_OF(job, struct partition_reader, job);
@@ -267,7 +267,7 @@ static void look_for_records(struct partition_reader *reader)
 
     if (outcome == TOO_LITTLE && !reader->parked) {
         park(reader);
-        outcome = look_at_parts(reader); /* an append may have come in between */
+        outcome = look_at_parts(reader); /* an append may have happened in between */
     }
     if (outcome == ENOUGH)
         end_reader(reader);
@@ -281,11 +281,11 @@ void partition_readers_turn_end(struct list *woken)
         struct partition_reader *reader = CONTAINER_OF(woken->next, struct partition_reader, woken_link);
 
         list_remove(&reader->woken_link);
-        /* Released: the next to post `wake` is another thread.  The fence pairs with that in
-         * partition_notify: we see the append, or it wakes us again. */
+        /* Release order, because another thread posts `wake` next. The fence pairs with the one in
+         * partition_wake: either this reader sees the append, or the append wakes it again. */
         atomic_store_explicit(&reader->is_woken, false, memory_order_release);
         atomic_thread_fence(memory_order_seq_cst);
-        if (!reader->warming) /* else it looks when that is done */
+        if (!reader->warming) /* otherwise it reads when warming is done */
             look_for_records(reader);
     }
 }

@@ -1,15 +1,14 @@
-/* Reads partitions for an owner who can wait until there is enough to read.
+/* Reads from several partitions, and waits until there is enough to read.
  *
- * A reader looks at its partitions in the order they were added.  With too little to read it parks on its
- * loop and does nothing until an append wakes it.  A worker brings in what is cold, so the loop never blocks.
- * It ends with enough bytes, with a partition that cannot be read, when its time is over, or when it is
- * cancelled.
+ * A reader reads its partitions in the order in which they were added. If there is too little, it parks on
+ * its event loop until an append wakes it. A worker loads cold data, so the loop never blocks. The reader
+ * ends when it has enough bytes, when a partition cannot be read, when it times out, or when it is
+ * cancelled. With a change set it also waits for all partitions of the set, but reads only those that its
+ * owner adds.
  *
- * With a watch it waits for all partitions of that, too, and looks only at those that its owner adds.
- *
- * Owner: a loop.  All functions are called on its thread, and so are the callbacks.  Reader and parts are
- * embedded by their owner; the reader allocates nothing.  Others (a mail, a worker) may refer to them until
- * done() is called, and nobody does after that. */
+ * Threads: all functions and callbacks run on the owner's loop. The owner embeds the reader and its parts;
+ * the reader allocates nothing. Mail and workers may refer to them until done() is called, but not
+ * afterwards. */
 #ifndef PENSTOCK_BROKER_PARTITION_PARTITION_READER_H
 #define PENSTOCK_BROKER_PARTITION_PARTITION_READER_H
 
@@ -24,39 +23,39 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* One partition of a reader.  Zero but for what its owner sets. */
+/* One partition of a reader. The owner zeroes it and sets the inputs. */
 struct reader_part {
     /* in; unchanged until done() */
-    struct partition *partition; /* a reference, which the reader takes over; NULL: cannot be read */
+    struct partition *partition; /* the reader takes over this reference; NULL if unreadable */
     int64_t offset;
-    int32_t bytes_max; /* the first batch of all is taken whatever its size */
-    bool held;         /* may_read's: nothing of it is wanted now, whatever there is */
+    int32_t bytes_max; /* the reader's first batch is returned whatever its size */
+    bool held;         /* set by may_read: return no records from this partition for now */
     /* out */
-    enum pst_status status;     /* of partition_read; PST_AGAIN: still cold, nothing was read */
-    struct partition_read read; /* an owner who keeps the slice takes it by setting slice.segment to NULL */
+    enum pst_status status;     /* from partition_read; PST_AGAIN if still cold and nothing was read */
+    struct partition_read read; /* to keep the slice, the owner sets slice.segment to NULL */
     /* private */
     struct partition_reader *reader;
     struct reader_part *next;
     struct partition_waiter waiter;
-    bool cold; /* worth a warming */
+    bool cold; /* a worker should load its data */
 };
 
-/* Zero but for what its owner sets. */
+/* The owner zeroes it and sets the inputs. */
 struct partition_reader {
     /* in; unchanged until done() */
     struct loop *loop;
     struct workers *workers;
-    struct list *woken; /* readers of this loop that partition_readers_turn_end has to serve */
-    int64_t bytes_min;  /* so much to read is enough */
-    int64_t bytes_max;  /* of all parts together */
-    int64_t wait_ms;    /* how long it may be parked; 0 or less: not at all */
+    struct list *woken; /* the loop's list for partition_readers_turn_end */
+    int64_t bytes_min;  /* the reader ends once this much is readable */
+    int64_t bytes_max;  /* for all parts together */
+    int64_t wait_ms;    /* how long it may park; never if 0 or less */
     enum partition_view view;
-    /* Asked before each look at a partition.  False: it cannot be read, and the owner knows why.  NULL: all
-     * can be. */
+    /* Called before each read of a partition. Returns false if the partition cannot be read; the owner
+     * records why. If NULL, all can be read. */
     bool (*may_read)(struct reader_part *part);
-    /* A reference, which the reader takes over; NULL: it waits for its parts alone. */
+    /* The reader takes over this reference. If NULL, it waits only for its parts. */
     struct watch *watch;
-    /* Called before each look: adds what has changed in the watch.  Only with one. */
+    /* Called before each read to add the partitions that have changed. Used only with a change set. */
     void (*add_changed)(struct partition_reader *reader);
     /* Called once.  The owner then calls partition_reader_release. */
     void (*done)(struct partition_reader *reader);
@@ -69,12 +68,12 @@ struct partition_reader {
     struct watch_waiter watching;
     struct loop_timer timer;
     struct worker_job job;
-    struct mail warmed;     /* from the worker */
-    struct mail wake;       /* from another loop */
+    struct mail warmed;     /* posted by the worker */
+    struct mail wake;       /* posted by another thread */
     struct list woken_link; /* in `woken` */
-    /* It is in `woken`, or `wake` is on its way.  Set by any thread, cleared by the loop. */
+    /* The reader is in `woken`, or `wake` is in flight. Set by any thread, cleared by the loop. */
     _Atomic bool is_woken;
-    bool warming; /* the worker has the parts */
+    bool warming; /* a worker is using the parts */
     bool timed_out;
     bool ended;
     unsigned warmings;
@@ -83,13 +82,14 @@ struct partition_reader {
 void partition_reader_add(struct partition_reader *reader, struct reader_part *part);
 /* done() may be called before this returns. */
 void partition_reader_start(struct partition_reader *reader);
-/* Ends a started reader early: done() is called with `cancelled` set, perhaps before this returns.  To be
- * done for all readers before their loop stops. */
+/* Ends a started reader early. done() is called with `cancelled` set, possibly before this returns. All
+ * readers must be cancelled before their loop stops. */
 void partition_reader_cancel(struct partition_reader *reader);
-/* Gives back the records that the owner has not taken, and the partitions. */
+/* Releases the partitions, and the records that the owner has not taken. */
 void partition_reader_release(struct partition_reader *reader);
 
-/* At the end of each turn of a loop: its woken readers look once, however many appends there were. */
+/* Call it at the end of each turn of the loop. Each woken reader reads once, however many appends there
+ * were. */
 void partition_readers_turn_end(struct list *woken);
 
 #endif

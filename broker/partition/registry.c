@@ -5,13 +5,13 @@
 
 #include <stdlib.h>
 
-/* A topic as the registry holds it: its partitions by index, NULL where another node has them. */
+/* A topic's partitions by index. An entry is NULL if the partition has no replica on this broker. */
 struct topic {
     struct uuid id;
     char *name;
     size_t name_length;
     struct partition **partitions;
-    int32_t count; /* one more than the highest index here */
+    int32_t count; /* the highest local index plus one */
     int32_t capacity;
 };
 
@@ -187,7 +187,7 @@ enum pst_status registry_add(struct registry *registry, struct partition *partit
     return status;
 }
 
-/* The write lock is held. */
+/* The caller holds the write lock. */
 static struct topic *take_topic(struct registry *registry, const struct uuid *topic_id)
 {
     struct topic *topic = hashmap_remove(registry->by_id, topic_id_key(topic_id));

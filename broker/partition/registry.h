@@ -1,7 +1,8 @@
-/* All partitions that this node has a replica of, found by topic name or id.
+/* All partitions that have a replica on this broker, indexed by topic name and topic id.
  *
- * Threads: lookups from any thread under a read lock (taken before any lock of a partition); changes from
- * the control thread only.  What a lookup returns is referenced: give it back with partition_unref. */
+ * Threads: any thread may look up partitions, under a read lock that is taken before any partition's lock.
+ * Only the control thread makes changes. A lookup returns a reference, which the caller drops with
+ * partition_unref. */
 #ifndef PENSTOCK_BROKER_PARTITION_REGISTRY_H
 #define PENSTOCK_BROKER_PARTITION_REGISTRY_H
 
@@ -11,28 +12,28 @@
 struct registry;
 
 MUST_CHECK enum pst_status registry_new(struct registry **ret);
-/* Drops its references.  The logs were closed before, by their owner. */
+/* Drops the registry's references. The log manager has already closed the logs. */
 void registry_free(struct registry *registry);
 
-/* PST_OK: *ret is referenced; PST_NOT_FOUND: no such topic or partition. */
+/* Returns PST_OK with a reference in *ret, or PST_NOT_FOUND if the topic or partition is not here. */
 MUST_CHECK enum pst_status registry_find(struct registry *registry, struct str topic, int32_t index,
                                          struct partition **ret);
-/* As registry_find by id; PST_INVALID: others of the topic are here, but not this one (else PST_NOT_FOUND).
- */
+/* Like registry_find, by topic id. Returns PST_INVALID if only other partitions of the topic are here, and
+ * PST_NOT_FOUND if none is. */
 MUST_CHECK enum pst_status registry_find_by_id(struct registry *registry, const struct uuid *topic_id,
                                                int32_t index, struct partition **ret);
 
-/* Takes over the caller's reference; one that is there already is replaced.  PST_NOMEM: not added, the
- * reference stays with the caller. */
+/* Takes over the caller's reference, and replaces an existing partition. After PST_NOMEM the partition is
+ * not added and the caller keeps the reference. */
 MUST_CHECK enum pst_status registry_add(struct registry *registry, struct partition *partition);
-/* Takes a topic out and hands its partitions to fn (with the registry's reference, without the lock held). */
+/* Removes a topic and passes each partition to fn with the registry's reference. fn runs without the lock. */
 void registry_remove(struct registry *registry, const struct uuid *topic_id,
                      void (*fn)(struct partition *partition, void *arg), void *arg);
-/* Takes one partition out, with the registry's reference; NULL: it is not here. */
+/* Removes one partition and returns it with the registry's reference, or NULL if it is not here. */
 struct partition *registry_take(struct registry *registry, const struct uuid *topic_id, int32_t index);
-/* partition_tick for every partition. */
+/* Calls partition_tick for every partition. */
 void registry_tick(struct registry *registry);
-/* Every partition, under the read lock; fn must not call the registry. */
+/* Calls fn for every partition under the read lock. fn must not call the registry. */
 void registry_each(struct registry *registry, void (*fn)(struct partition *partition, void *arg), void *arg);
 
 #endif

@@ -25,7 +25,7 @@ const struct topic_config_row *topic_config_find(struct str name)
     size_t low = 0;
     size_t high = ROW_COUNT;
 
-    while (low < high) { /* thousands of partitions ask for two dozen settings each */
+    while (low < high) { /* binary search: thousands of partitions look up two dozen configs each */
         size_t middle = low + (high - low) / 2;
         int order = str_compare(name, str_of(rows[middle].name));
 
@@ -52,7 +52,7 @@ static bool is_flag(struct str value, const char *word)
     return value.length == strlen(word) && strncasecmp(value.at, word, value.length) == 0;
 }
 
-/* ---- whether a value fits: the texts are those of Kafka's ConfigDef ---- */
+/* ---- validation, with the messages of Kafka's ConfigDef ---- */
 
 static bool refuse_topic_value(const struct topic_config_row *row, struct str value, struct buf *reason)
 {
@@ -72,7 +72,7 @@ static bool word_fits(const struct topic_config_row *row, struct str value, stru
     return false;
 }
 
-/* 0 is no level of gzip, though it lies between the default and the lowest. */
+/* 0 is not a valid gzip level, although it lies between the default (-1) and the lowest level. */
 static bool is_gzip_level(const struct topic_config_row *row)
 {
     return strcmp(row->name, "compression.gzip.level") == 0;
@@ -136,7 +136,7 @@ static bool flag_fits(const struct topic_config_row *row, struct str value, stru
     return true;
 }
 
-/* Possibly empty; repeating a policy does no harm. */
+/* The list may be empty, and may repeat a policy. */
 static bool policies_fit(const struct topic_config_row *row, struct str value, struct buf *reason)
 {
     struct str item;
@@ -215,7 +215,7 @@ enum pst_status topic_config_check(struct str name, struct str value, struct buf
     return !str_is_null(value) && topic_value_fits(row, value, reason) ? PST_OK : PST_INVALID;
 }
 
-/* Options whose text follows rules are the defaults of a topic configuration. */
+/* An option that is the default of a topic config has that config's type, and so follows its rules. */
 static enum topic_config_type type_of_option(const struct option_row *option)
 {
     for (size_t i = 0; i < ROW_COUNT; i++) {
@@ -245,9 +245,9 @@ enum pst_status topic_config_check_option(const struct option_row *option, struc
     return PST_INVALID;
 }
 
-/* ---- the value in force ---- */
+/* ---- effective values ---- */
 
-/* The value as it is understood: without blanks, "+5" as 5, TRUE as true. */
+/* Appends the value in normalized form: without spaces, "+5" as 5, TRUE as true. */
 static void put_value(const struct topic_config_row *row, struct str value, struct buf *out)
 {
     struct str text = option_trim(value);
@@ -271,7 +271,7 @@ static void put_value(const struct topic_config_row *row, struct str value, stru
     }
 }
 
-/* An option may say "never" with any negative number, a topic only with its lowest. */
+/* An option may mean "never" with any negative number, but a topic config only with its minimum. */
 static void put_option(const struct topic_config_row *row, const struct broker_options *options,
                        struct buf *out)
 {
@@ -318,8 +318,8 @@ static struct str text_of(const struct resolving *r, const char *name, struct bu
     return option_trim(buf_view(scratch));
 }
 
-/* Values were checked when they were set; one that does not parse (a foreign directory) falls back to the
- * default. */
+/* Values are validated when they are set. One that still does not parse, as in a data directory written by
+ * another program, falls back to the default. */
 static int64_t resolved_number(const struct resolving *r, const char *name, struct buf *scratch)
 {
     int64_t number = 0;
@@ -358,7 +358,8 @@ enum pst_status topic_config_check_lags(topic_override_fn get, const void *overr
     return PST_INVALID;
 }
 
-/* Kafka's default level of lz4 means its fast compressor, the others the dense one. */
+/* In Kafka the default lz4 level selects the fast compressor, and all other levels the high-compression
+ * one. */
 static int lz4_level(int64_t level)
 {
     return level == LZ4_LEVEL_FAST ? COMPRESS_LEVEL_DEFAULT : (int)level;

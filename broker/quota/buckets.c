@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#define LOOKED_AT 8u /* buckets, when a new one is made */
+#define LOOKED_AT 8u /* buckets checked for eviction whenever one is created */
 
 struct bucket_key {
     struct quota_entity counted;
@@ -20,18 +20,18 @@ struct bucket {
     _Atomic int64_t used_ms;
     struct bucket_key key;
     const struct bucket_windows *windows;
-    pthread_mutex_t lock; /* all below */
+    pthread_mutex_t lock; /* guards the fields below */
     struct token_bucket tokens;
-    struct rate *rate; /* comes after it */
+    struct rate *rate; /* allocated directly after this struct */
 };
 
 struct buckets {
     struct bucket_windows windows;
-    pthread_mutex_t lock; /* all below */
+    pthread_mutex_t lock; /* guards the fields below */
     struct hashmap *by_key;
-    struct bucket **all; /* in no order */
+    struct bucket **all; /* unordered */
     size_t count;
-    size_t next; /* to be looked at */
+    size_t next; /* the next eviction candidate */
 };
 
 struct buckets *buckets_new(const struct bucket_windows *windows)
@@ -42,7 +42,7 @@ struct buckets *buckets_new(const struct bucket_windows *windows)
         return NULL;
     buckets->windows = *windows;
     buckets->by_key = hashmap_new();
-    buckets->all = calloc(BUCKETS_MAX, sizeof(struct bucket *)); /* pages that are never used cost nothing */
+    buckets->all = calloc(BUCKETS_MAX, sizeof(struct bucket *)); /* untouched pages cost no memory */
     pthread_mutex_init(&buckets->lock, NULL);
     if (buckets->by_key != NULL && buckets->all != NULL)
         return buckets;
@@ -102,7 +102,7 @@ static void drop_bucket(struct buckets *buckets, size_t index)
     bucket_unref(bucket);
 }
 
-/* Whoever makes a bucket looks at a few others: so all are looked at in time, and no turn takes long. */
+/* Each new bucket checks a few others for eviction, so all are checked eventually and no call takes long. */
 static void make_bucket_room(struct buckets *buckets, int64_t now_ms)
 {
     size_t idlest = 0;
@@ -114,7 +114,7 @@ static void make_bucket_room(struct buckets *buckets, int64_t now_ms)
 
         if (own_ms > BUCKET_IDLE_MS) {
             drop_bucket(buckets, index);
-            idle_ms = -1; /* another may have taken its place */
+            idle_ms = -1; /* the removal may have moved the idlest bucket */
         } else if (own_ms > idle_ms) {
             idle_ms = own_ms;
             idlest = index;
@@ -187,7 +187,7 @@ bool bucket_take(struct bucket *bucket, double limit, double cost, bool strict, 
 
     pthread_mutex_lock(&bucket->lock);
     if (now_ms - atomic_load(&bucket->used_ms) > BUCKET_IDLE_MS)
-        bucket->tokens = TOKEN_BUCKET_FULL; /* Kafka has forgotten it by then */
+        bucket->tokens = TOKEN_BUCKET_FULL; /* Kafka would have expired the bucket by now */
     done = token_bucket_take(&bucket->tokens, limit, bucket->windows->mutations_ms, cost, strict, now_ms,
                              ret_wait_ms);
     pthread_mutex_unlock(&bucket->lock);

@@ -1,8 +1,7 @@
-/* What has been used up lately, by those who are counted together: a bucket for each, shared by all their
- * connections.
+/* Recent quota usage. Each counted entity has one bucket per quota kind, shared by all its connections.
  *
- * Threads: any.  Bounds: BUCKETS_MAX, then the one that was idle for longest of a few goes; after
- * BUCKET_IDLE_MS any does, as in Kafka. */
+ * Threads: any. At BUCKETS_MAX buckets, the idlest of a small sample is evicted. As in Kafka, any bucket
+ * may be evicted after BUCKET_IDLE_MS without use. */
 #ifndef PENSTOCK_BROKER_QUOTA_BUCKETS_H
 #define PENSTOCK_BROKER_QUOTA_BUCKETS_H
 
@@ -19,25 +18,26 @@ struct buckets;
 
 struct bucket_windows {
     struct rate_window rates;
-    int64_t mutations_ms; /* what controller_mutation_rate may save up */
+    int64_t mutations_ms; /* how long controller_mutation_rate accumulates tokens */
 };
 
-struct buckets *buckets_new(const struct bucket_windows *windows); /* NULL: out of memory */
-/* No bucket may be referenced any more. */
+struct buckets *buckets_new(const struct bucket_windows *windows); /* NULL if out of memory */
+/* The caller must have dropped all references to buckets. */
 void buckets_free(struct buckets *buckets);
 
-/* The bucket, referenced; made if there is none.  NULL: out of memory. */
+/* Finds or creates the bucket and returns a reference, or NULL if out of memory. */
 struct bucket *buckets_get(struct buckets *buckets, enum quota_kind kind, const struct quota_entity *counted,
                            int64_t now_ms);
-void bucket_unref(struct bucket *bucket); /* NULL is fine */
-/* It is not found any more: whoever uses it looks for the one that is. */
+void bucket_unref(struct bucket *bucket); /* accepts NULL */
+/* Returns true if the bucket was evicted. The caller must then look it up again. */
 bool bucket_is_gone(const struct bucket *bucket);
 
-/* Of a rate.  For how many ms nothing more may be used; 0: it is within the limit. */
+/* Records usage against a rate limit. Returns the throttle time in ms, or 0 if the rate is within the
+ * limit. */
 int32_t bucket_use(struct bucket *bucket, double limit, double amount, int64_t now_ms);
-/* The same without asking; negative: takes back what was not used after all. */
+/* Records usage without checking the limit. A negative amount refunds usage. */
 void bucket_add(struct bucket *bucket, double amount, int64_t now_ms);
-/* Of mutations.  False: refused, which only happens to a strict one. */
+/* Takes tokens for mutations. Returns false if they are rejected, which happens only with `strict`. */
 bool bucket_take(struct bucket *bucket, double limit, double cost, bool strict, int64_t now_ms,
                  int32_t *ret_wait_ms);
 

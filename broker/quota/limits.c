@@ -6,9 +6,9 @@
 #include <arpa/inet.h>
 #include <stdlib.h>
 
-/* No hash of a name is one of these, but for one case in 2^126. */
+/* Reserved values. A name hashes to one of them with a probability of about 1 in 2^126. */
 static const struct hash128 nobody = {0, 0};
-static const struct hash128 anybody = {0, 1}; /* the default */
+static const struct hash128 anybody = {0, 1}; /* the default entity */
 static const struct hash128 an_address = {0, 2};
 
 static const char *const kind_keys[QUOTA_KINDS] = {
@@ -19,12 +19,12 @@ static const char *const kind_keys[QUOTA_KINDS] = {
 
 struct limits {
     uint64_t secret[2];
-    struct hashmap *by_entity; /* to struct entity_limits */
+    struct hashmap *by_entity; /* values: struct entity_limits */
     size_t counts[QUOTA_KINDS];
 };
 
 struct entity_limits {
-    double of[QUOTA_KINDS]; /* 0: none */
+    double of[QUOTA_KINDS]; /* 0 if there is no limit */
 };
 
 const char *quota_key(enum quota_kind kind)
@@ -79,7 +79,7 @@ static struct hash128 hash_ipv6(const struct limits *limits, const struct in6_ad
     return limits_hash(limits, str_of_bytes(address, sizeof *address));
 }
 
-/* The same as when it comes by IPv6. */
+/* An IPv4 address hashes like its IPv4-mapped IPv6 form. */
 static struct hash128 hash_ipv4(const struct limits *limits, const struct in_addr *address)
 {
     struct in6_addr mapped = {.s6_addr = {[10] = 0xff, [11] = 0xff}};
@@ -172,13 +172,13 @@ bool limits_has(const struct limits *limits, enum quota_kind kind)
     return limits->counts[kind] > 0;
 }
 
-/* ---- finding ---- */
+/* ---- lookup ---- */
 
 void limits_of_client(const struct limits *limits, struct hash128 user, struct hash128 client_id,
                       struct quota_match ret[QUOTA_KINDS])
 {
-    /* The first one with a limit of a kind decides.  Who has none of his own has the default's for himself:
-     * a default names everybody, and is shared by nobody. */
+    /* For each kind, the first entity with a limit wins. A default gives each client its own limit of that
+     * size; clients do not share it. */
     const struct {
         struct quota_entity named;
         struct quota_entity counted;

@@ -1,7 +1,8 @@
-/* The limits that are set, and which of them applies to whom.
+/* The configured quotas, and the lookup of the one that applies to a client or an address.
  *
- * Names are kept as keyed hashes: clients make up their ids, of up to 32 KB.
- * Thread: its owner's. */
+ * Names are stored as keyed hashes, because clients choose their own ids, of up to 32 KB.
+ *
+ * Threads: not thread-safe; the owner serializes the calls. */
 #ifndef PENSTOCK_BROKER_QUOTA_LIMITS_H
 #define PENSTOCK_BROKER_QUOTA_LIMITS_H
 
@@ -13,40 +14,41 @@
 enum quota_kind {
     QUOTA_PRODUCE,  /* producer_byte_rate */
     QUOTA_FETCH,    /* consumer_byte_rate */
-    QUOTA_REQUEST,  /* request_percentage: of one thread's time */
+    QUOTA_REQUEST,  /* request_percentage, in percent of one thread's time */
     QUOTA_MUTATION, /* controller_mutation_rate: partitions created and deleted */
-    QUOTA_CONNECT,  /* connection_creation_rate, the only one of addresses */
+    QUOTA_CONNECT,  /* connection_creation_rate, the only quota for addresses */
     QUOTA_KINDS,
 };
 
-/* Who a limit is set for, or who is counted together. */
+/* The entity that a limit is set for, or whose usage is counted together. */
 struct quota_entity {
-    struct hash128 user; /* an address, if the limit is for one */
+    struct hash128 user; /* or the IP address, for an address quota */
     struct hash128 client_id;
 };
 
 struct quota_match {
-    double limit; /* per second; 0: none */
+    double limit; /* per second; 0 if there is no limit */
     struct quota_entity counted;
 };
 
 struct limits;
 
-const char *quota_key(enum quota_kind kind); /* "producer_byte_rate" */
+const char *quota_key(enum quota_kind kind); /* e.g. "producer_byte_rate" */
 
-struct limits *limits_new(void); /* NULL: out of memory */
+struct limits *limits_new(void); /* NULL if out of memory */
 void limits_free(struct limits *limits);
 
-/* Sets it, or takes it back.  Kinds and entities that are unknown are passed over.  PST_NOMEM: unchanged. */
+/* Sets or removes a quota. Unknown kinds and entity types are ignored. After PST_NOMEM nothing has
+ * changed. */
 MUST_CHECK enum pst_status limits_set(struct limits *limits, const struct metadata_quota *quota, bool is_set);
-/* Whether anybody has a limit of this kind. */
+/* Returns true if any entity has a limit of this kind. */
 bool limits_has(const struct limits *limits, enum quota_kind kind);
 
 struct hash128 limits_hash(const struct limits *limits, struct str name);
-/* What applies to a client, by kind. */
+/* Finds the limit of each kind that applies to a client. */
 void limits_of_client(const struct limits *limits, struct hash128 user, struct hash128 client_id,
                       struct quota_match ret[QUOTA_KINDS]);
-/* The same for where a connection comes from. */
+/* Finds the limit that applies to a connection's source address. */
 struct quota_match limits_of_address(const struct limits *limits, const struct sockaddr_storage *peer);
 
 #endif

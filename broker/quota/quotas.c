@@ -11,17 +11,17 @@ struct quotas {
     const struct clock *clock;
     struct buckets *buckets;
     struct bucket_windows windows;
-    _Atomic unsigned generation; /* of the limits */
+    _Atomic unsigned generation; /* incremented when the limits change */
     _Atomic bool limits_clients;
     _Atomic bool limits_addresses;
     _Atomic uint64_t waits[QUOTA_KINDS];
     _Atomic uint64_t waits_ms[QUOTA_KINDS];
-    pthread_mutex_t lock; /* leaf; held while limits are looked up or set */
+    pthread_mutex_t lock; /* a leaf lock; guards `limits` */
     struct limits *limits;
 };
 
 struct share {
-    struct bucket *bucket; /* referenced; NULL: no limit */
+    struct bucket *bucket; /* a reference; NULL if there is no limit */
     double limit;
 };
 
@@ -29,9 +29,9 @@ struct quota_client {
     _Atomic unsigned references;
     struct quotas *quotas;
     unsigned generation;
-    struct principal *principal; /* referenced */
+    struct principal *principal; /* a reference */
     struct hash128 client_id;
-    bool limited; /* by some share */
+    bool limited; /* at least one share has a bucket */
     struct share shares[QUOTA_KINDS];
 };
 
@@ -172,7 +172,7 @@ static struct quota_client *client_new(struct quotas *quotas, struct principal *
         share->limit = matches[kind].limit;
         share->bucket = buckets_get(quotas->buckets, kind, &matches[kind].counted, quota_clock_ms(quotas));
         if (share->bucket == NULL)
-            client->generation--; /* out of memory: the next request tries again */
+            client->generation--; /* out of memory: make the next request retry */
         client->limited |= share->bucket != NULL;
     }
     return client;
@@ -224,7 +224,7 @@ struct quota_client *quotas_client(struct quotas *quotas, struct quota_client **
     return *remembered != NULL && (*remembered)->limited ? quota_client_ref(*remembered) : NULL;
 }
 
-/* ---- what they use ---- */
+/* ---- usage ---- */
 
 int64_t quota_client_clock_us(const struct quota_client *client)
 {
@@ -257,7 +257,7 @@ struct quota_waits quotas_waits(const struct quotas *quotas, enum quota_kind kin
     return (struct quota_waits){atomic_load(&quotas->waits[kind]), atomic_load(&quotas->waits_ms[kind])};
 }
 
-/* In the unit of the limit: a percentage of a second. */
+/* Converts to the unit of the limit. For QUOTA_REQUEST that is percent of a second. */
 static double amount_of(enum quota_kind kind, int64_t amount)
 {
     return kind == QUOTA_REQUEST ? (double)amount * 100 / 1000000 : (double)amount;

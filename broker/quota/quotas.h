@@ -1,11 +1,11 @@
-/* What clients may use up: bytes, time of threads, changes of the cluster, connections (Kafka's client
- * quotas).
+/* Kafka's client quotas: bytes, thread time, partition mutations and new connections.
  *
- * A request asks once what limits its client, and counts what it uses up.  Where nobody has a limit that
- * costs one look; else a session remembers the answer until quotas change, so they hold from the next request
- * on.
+ * Each request looks up its client's limits once, and then records its usage. If no client has a limit,
+ * the lookup is one atomic load. Otherwise the session caches the result until the quotas change, so a
+ * change applies from the next request.
  *
- * Threads: quotas_follow: control; quotas_client: the session's loop; all others: any. */
+ * Threads: quotas_follow runs on the control thread, quotas_client on the session's loop, and the rest on
+ * any. */
 #ifndef PENSTOCK_BROKER_QUOTA_QUOTAS_H
 #define PENSTOCK_BROKER_QUOTA_QUOTAS_H
 
@@ -19,15 +19,15 @@
 
 struct quotas;
 
-/* The clock is borrowed for life. */
+/* The clock must outlive the result. */
 MUST_CHECK enum pst_status quotas_new(const struct broker_options *options, const struct clock *clock,
                                       struct quotas **ret);
-/* Nobody may refer to a client of it any more. */
-void quotas_free(struct quotas *quotas); /* NULL is fine */
-/* A metadata_subscriber; `delta` NULL: the first image. */
+/* The caller must have dropped all references to clients. */
+void quotas_free(struct quotas *quotas); /* accepts NULL */
+/* A metadata_subscriber. `delta` is NULL for the first image. */
 void quotas_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta);
 
-/* How often clients had to wait for this quota since the start, and for how long all together. */
+/* How often this quota has throttled clients since startup, and for how long in total. */
 struct quota_waits {
     uint64_t count;
     uint64_t ms;
@@ -38,33 +38,34 @@ struct quota_waits quotas_waits(const struct quotas *quotas, enum quota_kind kin
 
 struct quota_client;
 
-/* Whether any client has a limit.  `quotas` may be NULL. */
+/* Returns true if any client has a limit. `quotas` may be NULL. */
 bool quotas_limit_clients(const struct quotas *quotas);
-/* What limits the client, referenced; NULL: nothing does (or there is no memory to say so).  `*remembered` is
- * the session's: NULL at first, in the end given to quota_client_unref. */
+/* Returns a reference to the client's limits, or NULL if it has none or memory ran out. `*remembered` is
+ * the session's cache: it starts as NULL, and the session finally passes it to quota_client_unref. */
 struct quota_client *quotas_client(struct quotas *quotas, struct quota_client **remembered,
                                    struct principal *principal, struct str client_id);
 struct quota_client *quota_client_ref(struct quota_client *client);
-void quota_client_unref(struct quota_client *client); /* NULL is fine */
+void quota_client_unref(struct quota_client *client); /* accepts NULL */
 
 int64_t quota_client_clock_us(const struct quota_client *client);
 bool quota_client_is_limited(const struct quota_client *client, enum quota_kind kind);
-/* Counts `amount`: bytes of QUOTA_PRODUCE and QUOTA_FETCH, microseconds of QUOTA_REQUEST.  For how many ms
- * the client is to be kept from going on; 0: it is within its limit, or has none. */
+/* Records `amount`: bytes for QUOTA_PRODUCE and QUOTA_FETCH, microseconds for QUOTA_REQUEST. Returns the
+ * throttle time in ms, or 0 if the client is within its limit or has none. */
 int32_t quota_client_use(struct quota_client *client, enum quota_kind kind, int64_t amount);
-/* The same without asking; negative: takes back what was not used after all. */
+/* Records usage without checking the limit. A negative amount refunds usage. */
 void quota_client_add(struct quota_client *client, enum quota_kind kind, int64_t amount);
-/* The most that one who was quiet before can use at once without having to wait; INT64_MAX: no limit. */
+/* Returns how much an idle client can use at once without being throttled, or INT64_MAX without a limit. */
 int64_t quota_client_burst(const struct quota_client *client, enum quota_kind kind);
-/* Counts partitions that are created or deleted.  False: refused, which only happens to a strict one. */
+/* Records created or deleted partitions. Returns false if they are rejected, which happens only with
+ * `strict`. */
 bool quota_client_mutate(struct quota_client *client, uint32_t partitions, bool strict, int32_t *ret_wait_ms);
-/* The client has been told to wait, for this quota. */
+/* Records for the metrics that this quota has throttled the client. */
 void quota_client_note_wait(struct quota_client *client, enum quota_kind kind, int32_t wait_ms);
 
 /* ---- addresses ---- */
 
-/* A connection has come from there.  0: it is welcome; else it is to be held for so many ms, and closed
- * unserved.  `arg`: the quotas. */
+/* Checks a new connection against its address's quota. Returns 0 to admit it, or the ms for which to hold
+ * it before closing it unserved. `arg` is the struct quotas. */
 int32_t quotas_admit(void *arg, const struct sockaddr_storage *peer);
 
 #endif

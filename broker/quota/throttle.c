@@ -1,8 +1,8 @@
 #include "broker/quota/throttle.h"
 
-/* What this thread is at. */
+/* The client that this thread's time is charged to. */
 static _Thread_local struct {
-    struct quota_client *client; /* referenced; NULL: nobody's work, or nobody asks */
+    struct quota_client *client; /* a reference; NULL if the time is not charged */
     int64_t since_us;
 } work;
 
@@ -50,7 +50,7 @@ int32_t throttle_begin_wait(const struct throttle *throttle)
     return left_ms;
 }
 
-/* ---- the time of threads ---- */
+/* ---- thread time ---- */
 
 static int64_t worked_us(void)
 {

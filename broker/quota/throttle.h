@@ -1,36 +1,38 @@
-/* How one request's use of its client's quotas is counted, and for how long its connection has to be left
- * unread.
+/* Charges one request to its client's quotas, and computes how long to mute the connection.
  *
- * Thread: that of the request, one after the other. */
+ * Threads: only the thread that currently handles the request. */
 #ifndef PENSTOCK_BROKER_QUOTA_THROTTLE_H
 #define PENSTOCK_BROKER_QUOTA_THROTTLE_H
 
 #include "broker/quota/quotas.h"
 
-/* Zero: a request that nothing limits.  `client` is the caller's to set (a reference) and to give back. */
+/* A zeroed struct means an unlimited request. The caller sets `client` to a reference, and drops it later. */
 struct throttle {
     struct quota_client *client;
     int64_t until_ms;     /* private */
-    enum quota_kind kind; /* private: of the longest wait */
+    enum quota_kind kind; /* private: the quota with the longest throttle time */
 };
 
-/* Counts what the request, which has a client, has used up; its wait is the longest of all. */
+/* Records the request's usage; `client` must be set. The request's throttle time is the longest of all its
+ * quotas. */
 void throttle_use(struct throttle *throttle, enum quota_kind kind, int64_t amount);
-/* Partitions that are created or deleted.  False: refused, which only happens to a strict one. */
+/* Records created or deleted partitions. Returns false if they are rejected, which happens only with
+ * `strict`. */
 bool throttle_mutate(struct throttle *throttle, uint32_t partitions, bool strict);
-/* How long its client has to wait from now on; 0: not at all, or there is none. */
+/* Returns the remaining throttle time, or 0 if the request is not throttled or has no client. */
 int32_t throttle_left_ms(const struct throttle *throttle);
 
-/* The same when the answer leaves: from here on the client is kept waiting. */
+/* Like throttle_left_ms, but also records the throttling for the metrics. Call it when the response is
+ * sent. */
 int32_t throttle_begin_wait(const struct throttle *throttle);
 
-/* ---- the time of threads (request_percentage) ---- */
+/* ---- thread time (request_percentage) ---- */
 
-/* From here to work_end this thread's time is the client's (NULL: nobody's).  False: it need not be known,
- * and nothing has begun. */
+/* Charges this thread's time to the client until work_end. Returns false and starts nothing if the client
+ * is NULL or has no such quota, or if the thread is already being charged. */
 bool work_begin(struct quota_client *client);
 void work_end(void);
-/* Counts what this thread has worked for the request, which has a client, until now. */
+/* Records the time that this thread has spent on the request so far; `client` must be set. */
 void throttle_use_work(struct throttle *throttle);
 
 #endif

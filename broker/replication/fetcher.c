@@ -20,15 +20,17 @@
 #define VERSION_OF_REPLICA_STATE 15
 #define TRANSIENT_FAILURES_MAX   10 /* about five seconds with the default backoff */
 
-/* What the next or present request is about. */
+/* The kind of the current or next request. */
 enum question {
     NOTHING,
     RECORDS,
-    ENDS, /* where leaders' logs end and begin, for partitions that have lost touch */
+    /* This and the next get the leader's end and start offsets, for partitions whose offset is out of
+     * range. */
+    ENDS,
     BEGINNINGS,
 };
 
-/* One partition in an answer; records lie in the frame. */
+/* One partition of a response. The records point into the frame. */
 struct fetched {
     struct uuid topic_id;
     int32_t index;
@@ -38,42 +40,42 @@ struct fetched {
 struct fetcher {
     struct fetching *fetching;
     int32_t leader;
-    bool catches_up;       /* it has the partitions of which much is missing, the other one the rest */
-    struct fetcher *other; /* of the same leader; the one that does not catch up owns both */
+    bool catches_up;       /* this fetcher has the partitions that are far behind, `other` the rest */
+    struct fetcher *other; /* for the same leader; the fetcher with !catches_up owns both */
 
-    pthread_mutex_t lock; /* the two below */
+    pthread_mutex_t lock; /* guards the next two fields */
     struct list told;     /* struct looked */
-    bool is_woken;        /* `wake` is on its way */
+    bool is_woken;        /* `wake` is in flight */
 
-    /* the peers' thread */
+    /* owned by the peers' thread */
     struct mail wake;
     struct mail worked;
     struct timer timer;
     struct peer_line *line;
-    _Atomic bool busy; /* a request is under way, or a worker has the rest; others read it */
+    _Atomic bool busy; /* a request is in flight or a worker is running; read by other threads */
 
-    /* whoever is at work: a worker, or the peers' thread while it sends and receives */
+    /* owned by a worker, or by the peers' thread while it sends and receives */
     struct worker_job job;
     struct followed_set set;
-    struct arena *arena; /* the request, then its answer */
+    struct arena *arena; /* holds the request, then its response */
     struct peer_request request;
     enum question question;
     struct fetch_request fetch;
     struct list_offsets_request ends;
-    struct followed **asked; /* what `ends` is about, in its order */
-    int32_t session_id;      /* 0: none, or one that begins */
+    struct followed **asked; /* the partitions of the ListOffsets request, in its order */
+    int32_t session_id;      /* 0 if there is no session yet */
     int32_t session_epoch;
-    int32_t given_up_id;    /* the session before, which ends with the next request; 0: none */
-    int64_t pause_until_us; /* after a failure of the connection */
-    int64_t resume_us;      /* when there is something to do again; INT64_MAX: when we are told */
+    int32_t given_up_id;    /* the previous session, which the next request closes; 0 if none */
+    int64_t pause_until_us; /* backoff after a connection failure */
+    int64_t resume_us;      /* when to run again; INT64_MAX if only a metadata change wakes it */
     struct frame_ref *frame;
     struct fetched *fetched;
     unsigned fetched_count;
     bool has_failed;
-    bool has_lost_session; /* the leader does not know it any more: no reason to wait */
+    bool has_lost_session; /* the leader has dropped the session, which needs no backoff */
 };
 
-/* A partition that somebody has to look at. */
+/* A partition whose state the fetcher must check again. */
 struct looked {
     struct list link;
     struct uuid topic_id;
@@ -85,7 +87,7 @@ static int64_t fetcher_now_us(const struct fetcher *fetcher)
     return clock_monotonic_us(fetcher->fetching->clock);
 }
 
-/* It looks at the partition before its next request. */
+/* Makes the fetcher check the partition before its next request. */
 static enum pst_status let_look(struct fetcher *fetcher, const struct uuid *topic_id, int32_t index)
 {
     struct looked *looked = malloc(sizeof *looked);
@@ -105,17 +107,18 @@ static enum pst_status let_look(struct fetcher *fetcher, const struct uuid *topi
     return PST_OK;
 }
 
-/* ---- what to ask ---- */
+/* ---- building requests ---- */
 
-/* Whoever asks first has a partition, as the other one may be waiting for records.  After that it goes to the
- * one that it belongs to, as soon as that one makes its next request. */
+/* The first fetcher to request a partition gets it, because the other one may be waiting for records.
+ * After that the partition moves to the fetcher where it belongs, with that fetcher's next request. */
 static bool may_ask(const struct fetcher *fetcher, const struct follow_position *position)
 {
     return position->asker != fetcher->other || position->catches_up == fetcher->catches_up;
 }
 
-/* Where we are in a partition; asks: and the next request says so.  False: the leader of this fetcher does
- * not lead it, or it is not here, or the other fetcher has it, or nobody can say yet. */
+/* Gets the partition's fetch position. If the position goes into the next request, also makes this fetcher
+ * the partition's owner. Returns false if this fetcher's leader does not lead the partition, the partition
+ * is not here, the other fetcher owns it, or its assignment is deferred. */
 static bool find_position(const struct fetcher *fetcher, const struct followed *followed, bool asks,
                           struct follow_position *ret, struct str *ret_topic)
 {
@@ -137,8 +140,8 @@ static bool find_position(const struct fetcher *fetcher, const struct followed *
     return follows;
 }
 
-/* find_position has found none.  Whoever leaves a partition to the other one says so: it may have dropped it.
- */
+/* Handles a partition for which find_position failed. If the partition is left to the other fetcher, that
+ * fetcher must be notified, because it may have dropped the partition. */
 static void drop_or_pause(struct fetcher *fetcher, struct followed *followed)
 {
     if (!followed->asked.put_off &&
@@ -158,7 +161,7 @@ static void take_told(struct fetcher *fetcher)
     struct list told;
 
     pthread_mutex_lock(&fetcher->lock);
-    list_push_back(&fetcher->told, &told); /* takes over the elements */
+    list_push_back(&fetcher->told, &told); /* moves the elements to the local list */
     list_remove(&fetcher->told);
     pthread_mutex_unlock(&fetcher->lock);
     while (!list_is_empty(&told)) {
@@ -171,7 +174,7 @@ static void take_told(struct fetcher *fetcher)
     }
 }
 
-/* Begins a session anew: everything has to be said again. */
+/* Starts a new session, whose first request lists every partition. */
 static void forget_session(struct fetcher *fetcher)
 {
     if (fetcher->session_id != 0)
@@ -206,8 +209,8 @@ static void add_to_fetch(struct fetcher *fetcher, const struct followed *followe
     partition->partition_max_bytes = (int32_t)fetcher->fetching->options->replica_fetch_max_bytes;
 }
 
-/* Partitions that the session has, but that we do not follow now.  One that is back must not be among them:
- * the leader forgets last. */
+/* Lists the partitions that the session has but the fetcher no longer follows. A partition that was added
+ * back must not be listed, because the leader applies removals last. */
 static bool add_forgotten(struct fetcher *fetcher)
 {
     struct fetch_request *fetch = &fetcher->fetch;
@@ -232,7 +235,8 @@ static bool add_forgotten(struct fetcher *fetcher)
     return true;
 }
 
-/* The other one takes over what belongs to it, or forgets what we have taken over. */
+/* Notifies the other fetcher, so that it takes over a partition that belongs to it, or drops one that this
+ * fetcher has taken over. */
 static void tell_other(struct fetcher *fetcher, struct followed *followed)
 {
     bool is_taken = followed->asked.asker == fetcher->other;
@@ -278,12 +282,12 @@ static bool make_fetch(struct fetcher *fetcher)
         add_to_fetch(fetcher, followed);
         followed_said(&fetcher->set, followed);
     }
-    if (!list_is_empty(&fetcher->set.known)) /* else the session is only told what to forget */
+    if (!list_is_empty(&fetcher->set.known)) /* otherwise the request only removes partitions */
         fetch->max_wait_ms = (int32_t)options->replica_fetch_wait_max_ms;
     return add_forgotten(fetcher);
 }
 
-/* One topic for each partition: they are few, and rare. */
+/* Uses one topic entry per partition, because these requests are small and rare. */
 static bool make_question_for_ends(struct fetcher *fetcher, int64_t timestamp)
 {
     struct list_offsets_request *ends = &fetcher->ends;
@@ -319,7 +323,7 @@ static bool make_question_for_ends(struct fetcher *fetcher, int64_t timestamp)
     return true;
 }
 
-/* Decides on the next request, and makes it. */
+/* Chooses and builds the next request. */
 static void make_fetcher_request(struct fetcher *fetcher)
 {
     bool made = true;
@@ -336,7 +340,7 @@ static void make_fetcher_request(struct fetcher *fetcher)
         if (fetcher->ends.topics_count > 0 || !made)
             goto end;
     }
-    if (fetcher->session_id == 0) /* the leader keeps none: everything is said each time */
+    if (fetcher->session_id == 0) /* without a session, every request lists all partitions */
         forget_session(fetcher);
     fetcher->question = RECORDS;
     made = make_fetch(fetcher);
@@ -353,9 +357,9 @@ end:
         fetcher_now_us(fetcher) + fetcher->fetching->options->replica_fetch_backoff_ms * 1000;
 }
 
-/* ---- answers, on a worker ---- */
+/* ---- responses, on a worker ---- */
 
-/* Whether the leader has been told this already. */
+/* Returns true if the leader already has this position. */
 static bool is_known(const struct follow_position *now, const struct follow_position *told)
 {
     return now->leader_epoch == told->leader_epoch && now->offset == told->offset &&
@@ -388,7 +392,7 @@ static void take_outcome(struct fetcher *fetcher, struct followed *followed, enu
 }
 
 /* Every fetched byte counts against the throttle, but only a replica that lags behind the leader's high
- * watermark is delayed: producers with acks=all wait for the others. */
+ * watermark is delayed, because producers with acks=all wait for the others. */
 static void hold_throttled(struct fetcher *fetcher, struct partition *partition,
                            const struct fetched *fetched)
 {
@@ -451,7 +455,7 @@ static void take_fetched(struct fetcher *fetcher, struct fetched *fetched)
     struct partition *partition;
 
     if (followed == NULL || (fetcher->question == RECORDS && !followed->in_session))
-        return; /* not asked for */
+        return; /* not requested */
     if (registry_find_by_id(fetcher->fetching->registry, &fetched->topic_id, fetched->index, &partition) !=
         PST_OK) {
         followed_drop(&fetcher->set, followed);
@@ -480,7 +484,7 @@ static void take_fetcher_answer(struct fetcher *fetcher)
 {
     if (fetcher->has_failed) {
         fetcher->has_failed = false;
-        fetcher->fetched_count = 0; /* a part of the answer may have been good */
+        fetcher->fetched_count = 0; /* part of the response may have been valid */
         fetcher->set.has_ends = false;
         if (!fetcher->has_lost_session)
             fetcher->pause_until_us =
@@ -490,7 +494,7 @@ static void take_fetcher_answer(struct fetcher *fetcher)
         return;
     }
     if (fetcher->question == RECORDS)
-        fetcher->set.forgotten_count = 0; /* the leader has read it */
+        fetcher->set.forgotten_count = 0; /* the leader has applied the removals */
     for (unsigned i = 0; i < fetcher->fetched_count; i++)
         take_fetched(fetcher, &fetcher->fetched[i]);
     if (fetcher->question == ENDS || fetcher->question == BEGINNINGS)
@@ -529,7 +533,7 @@ static void work_done(struct mail *mail)
 
     if (fetcher->question != NOTHING && fetcher->line == NULL)
         fetcher->line = peer_line_to(fetching->peers, fetcher->leader);
-    if (fetcher->question != NOTHING && fetcher->line == NULL) { /* nobody has heard of it */
+    if (fetcher->question != NOTHING && fetcher->line == NULL) { /* the broker is unknown */
         fetcher->has_failed = true;
         start_work(fetcher);
         return;
@@ -601,7 +605,8 @@ static bool keep_partitions(struct fetcher *fetcher, const struct fetch_response
     return true;
 }
 
-/* The session goes on, begins, or is none. */
+/* Continues or starts the session, or records that the leader keeps none. Returns false on a session
+ * error. */
 static bool take_session(struct fetcher *fetcher, const struct fetch_response *response)
 {
     if (response->error_code != KAFKA_NONE) {
@@ -618,7 +623,7 @@ static bool take_session(struct fetcher *fetcher, const struct fetch_response *r
     return true;
 }
 
-/* Leaders put partitions of one topic together, however they were asked for. */
+/* The leader groups partitions by topic, however the request listed them. */
 static const struct followed *find_asked(const struct fetcher *fetcher, struct str topic, int32_t index)
 {
     for (int32_t i = 0; i < fetcher->ends.topics_count; i++) {
@@ -657,7 +662,7 @@ static void leader_answered(struct peer_request *request, link_err_t error, cons
 {
     struct fetcher *fetcher = CONTAINER_OF(request, struct fetcher, request);
 
-    (void)text; /* the peers log it */
+    (void)text; /* broker/peers logs it */
     fetcher->fetched_count = 0;
     fetcher->has_lost_session = false;
     if (error != LINK_ERR_NONE)
@@ -672,7 +677,7 @@ static void leader_answered(struct peer_request *request, link_err_t error, cons
         start_work(fetcher);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static struct fetcher *make_fetcher(struct fetching *fetching, int32_t leader)
 {
@@ -737,7 +742,7 @@ void fetcher_free(struct fetcher *fetcher)
 
 enum pst_status fetcher_look(struct fetcher *fetcher, const struct uuid *topic_id, int32_t index)
 {
-    bool is_busy = atomic_load(&fetcher->busy); /* as it may be for replica.fetch.wait.max.ms */
+    bool is_busy = atomic_load(&fetcher->busy); /* possibly for replica.fetch.wait.max.ms */
     enum pst_status status = let_look(fetcher, topic_id, index);
 
     return status == PST_OK && is_busy ? let_look(fetcher->other, topic_id, index) : status;

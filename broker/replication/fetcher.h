@@ -1,12 +1,12 @@
-/* The connections to a leader by which this broker follows it: what is new there goes into our logs.
+/* A replica fetcher: fetches from one leader and appends the records to the local logs.
  *
- * There are two.  Partitions that catch up have one of their own: the leader may have to read their records
- * from a disk, and producers to partitions in sync would wait for that.  A partition that is new here is
- * asked for on whichever is free; on the other one the leader may be waiting for records.
+ * It has two connections. Partitions that are catching up get their own, because the leader may have to
+ * read their records from disk, which would delay producers to the in-sync partitions. A new partition is
+ * fetched on whichever connection is free, because on the other one the leader may be waiting for records.
  *
- * On each, one request is under way at a time.  Answers arrive on the peers' thread; a worker appends what
- * they hold, since that may block, and makes the next request.  A fetch session (KIP-227) spares saying again
- * what has not changed. */
+ * Each connection has one request in flight. Responses arrive on the peers' thread. A worker appends the
+ * records, since that may block, and builds the next request. A fetch session (KIP-227) leaves unchanged
+ * partitions out of the request. */
 #ifndef PENSTOCK_BROKER_REPLICATION_FETCHER_H
 #define PENSTOCK_BROKER_REPLICATION_FETCHER_H
 
@@ -24,7 +24,7 @@ struct metadata;
 struct peers;
 struct registry;
 
-/* What all fetchers share; outlives them. */
+/* The context that all fetchers share; it outlives them. */
 struct fetching {
     struct peers *peers;
     struct copy_limits *limits;
@@ -35,18 +35,18 @@ struct fetching {
     const struct broker_options *options;
     int32_t node_id;
     _Atomic int16_t
-        fetch_version; /* leaders take one version, whatever they serve: metadata.version says which */
-    _Atomic int16_t ends_version; /* of ListOffsets */
-    _Atomic bool stopping;        /* nothing new is asked for */
+        fetch_version; /* Followers do not negotiate the version: metadata.version determines it. */
+    _Atomic int16_t ends_version; /* the version of ListOffsets */
+    _Atomic bool stopping;        /* no new request is sent */
 };
 
-/* Connects when there is something to follow.  NULL: out of memory. */
+/* The fetcher connects once it has a partition to follow. Returns NULL if out of memory. */
 struct fetcher *fetcher_new(struct fetching *fetching, int32_t leader);
-/* After peers_stop, and when no worker runs any more.  NULL is fine. */
+/* Call it after peers_stop, when no worker is running. Accepts NULL. */
 void fetcher_free(struct fetcher *fetcher);
 
-/* The metadata says something new of this partition: it is followed from now on if the fetcher's leader leads
- * it, and not any more if not.  Any thread.  PST_NOMEM. */
+/* Reports that the partition's metadata has changed. The fetcher follows the partition from now on if its
+ * leader leads it, and drops it otherwise. Any thread. Fails with PST_NOMEM. */
 MUST_CHECK enum pst_status fetcher_look(struct fetcher *fetcher, const struct uuid *topic_id, int32_t index);
 
 #endif

@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-/* Of one leader. */
+/* The fetchers for one leader. */
 struct leader {
     int32_t id;
     struct fetcher **fetchers;
@@ -20,7 +20,7 @@ struct fetchers {
     unsigned count;
 };
 
-/* Which version a leader of this metadata.version takes (MetadataVersion). */
+/* The versions of Fetch and ListOffsets for each metadata.version, as in Kafka's MetadataVersion. */
 static const struct {
     int16_t from;
     int16_t fetch;
@@ -90,7 +90,7 @@ static struct leader *add_leader(struct fetchers *fetchers, int32_t id)
     return grown[fetchers->count].fetchers == NULL ? NULL : &grown[fetchers->count++];
 }
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 static struct fetcher *fetcher_of(struct fetchers *fetchers, int32_t id, int32_t index)
 {
     struct leader *leader = find_fetchers_of(fetchers, id);
@@ -129,7 +129,7 @@ static void tell_fetcher(struct fetchers *fetchers, const struct metadata_topic 
                   topic->name, partition->index, partition->leader);
 }
 
-/* The leader before learns that it is not needed any more. */
+/* Also notifies the fetcher of the previous leader, so that it drops the partition. */
 static void follow_topic_change(struct fetchers *fetchers, const struct metadata_topic *before,
                                 const struct metadata_topic *after)
 {

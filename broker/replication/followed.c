@@ -47,7 +47,7 @@ static void put_in(struct list *list, struct followed *followed)
     list_push_back(list, &followed->link);
 }
 
-/* Out of memory: the leader goes on answering for it, which is harmless. */
+/* If memory runs out, the leader keeps responding for the partition, which is harmless. */
 static void leave_session(struct followed_set *set, struct followed *followed)
 {
     if (!followed->in_session)
@@ -109,7 +109,7 @@ void followed_say(struct followed_set *set, struct followed *followed)
     put_in(&set->due, followed);
 }
 
-/* What the session was to forget is in the same request. */
+/* The partitions to remove from the session go into the same request. */
 void followed_said(struct followed_set *set, struct followed *followed)
 {
     followed->in_session = true;

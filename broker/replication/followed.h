@@ -1,6 +1,6 @@
-/* The partitions that one fetcher follows, and what its leader knows of each.
+/* The partitions that one fetcher follows, and the state of each in the fetch session.
  *
- * Thread: whoever works for the fetcher. */
+ * Threads: only the thread that currently runs the fetcher. */
 #ifndef PENSTOCK_BROKER_REPLICATION_FOLLOWED_H
 #define PENSTOCK_BROKER_REPLICATION_FOLLOWED_H
 
@@ -13,16 +13,16 @@
 #include <stdint.h>
 
 struct followed {
-    struct list link; /* in one list of its set */
+    struct list link; /* in one of the set's lists */
     struct uuid topic_id;
     int32_t index;
-    struct follow_position asked; /* as the leader was told last */
-    int64_t leader_end;           /* while it is lost */
-    int64_t resume_us;            /* while it is paused */
-    unsigned failures;            /* one after the other */
+    struct follow_position asked; /* the position last sent to the leader */
+    int64_t leader_end;           /* valid while the partition is in `lost` */
+    int64_t resume_us;            /* valid while the partition is paused */
+    unsigned failures;            /* consecutive failures */
     int16_t logged_error;         /* the error that was logged last; 0 after a good response */
     bool in_session;
-    bool is_offered; /* the other fetcher knows that it is to take it over */
+    bool is_offered; /* the other fetcher has been told to take it over */
 };
 
 struct followed_name {
@@ -31,13 +31,13 @@ struct followed_name {
 };
 
 struct followed_set {
-    struct hashmap *all; /* struct followed by name */
-    struct list due;     /* the next fetch has to say where they are */
-    struct list known;   /* the session has them as they are */
+    struct hashmap *all; /* struct followed, by topic id and index */
+    struct list due;     /* the next fetch must include their position */
+    struct list known;   /* the session has their current position */
     struct list paused;
-    struct list lost; /* asked for an offset that the leader does not have */
-    bool has_ends;    /* leader_end of the lost ones is set */
-    /* what the session has, but the next fetch takes out of it */
+    struct list lost; /* their fetch offset is out of the leader's range */
+    bool has_ends;    /* leader_end is set for the partitions in `lost` */
+    /* partitions that the next fetch removes from the session */
     struct followed_name *forgotten;
     unsigned forgotten_count;
     unsigned forgotten_capacity;
@@ -47,22 +47,25 @@ MUST_CHECK enum pst_status followed_set_init(struct followed_set *set);
 void followed_set_free(struct followed_set *set);
 
 struct followed *followed_find(const struct followed_set *set, const struct uuid *topic_id, int32_t index);
-/* Due from now on, whether it is new or not.  PST_NOMEM. */
+/* Adds the partition if it is new, and makes it due. Fails with PST_NOMEM. */
 MUST_CHECK enum pst_status followed_add(struct followed_set *set, const struct uuid *topic_id, int32_t index);
 void followed_drop(struct followed_set *set, struct followed *followed);
-bool followed_is_empty(const struct followed_set *set); /* nobody expects anything of the leader */
+/* True if there is nothing to fetch and nothing to remove from the session. */
+bool followed_is_empty(const struct followed_set *set);
 
-void followed_say(struct followed_set *set, struct followed *followed);  /* due */
-void followed_said(struct followed_set *set, struct followed *followed); /* known */
+void followed_say(struct followed_set *set, struct followed *followed);  /* moves it to `due` */
+void followed_said(struct followed_set *set, struct followed *followed); /* moves it to `known` */
 /* Ends the session: every known partition becomes due, ahead of those that just received records, so that
  * partitions take turns at filling the leader's response. */
 void followed_say_all(struct followed_set *set);
 void followed_lose(struct followed_set *set, struct followed *followed);
-/* For a while, which doubles with each failure up to pause_us: partitions are new for a moment. */
+/* Backs off for a time that doubles with each failure, up to pause_us. It starts short, because errors for
+ * a new partition last only a moment. */
 void followed_pause(struct followed_set *set, struct followed *followed, int64_t now_us, int64_t pause_us);
-/* Until then it is not asked for. */
+/* Leaves the partition out of requests until resume_us. */
 void followed_hold(struct followed_set *set, struct followed *followed, int64_t resume_us);
-/* Those whose pause has ended are due.  Lowers *resume_us to the end of the next; INT64_MAX: none. */
+/* Makes partitions due whose pause has ended. Sets *resume_us to the end of the next pause, or INT64_MAX
+ * if there is none. */
 void followed_resume(struct followed_set *set, int64_t now_us, int64_t *resume_us);
 
 unsigned followed_count_due(const struct followed_set *set);

@@ -15,7 +15,7 @@
 #define AT_ONCE_MAX       1000u
 #define AGAIN_US          50000
 #define REQUEST_BYTES_MAX (256u << 20)
-#define TIMEOUT_MS        60000 /* then it is asked again, for ever */
+#define TIMEOUT_MS        60000 /* after a timeout the request is retried, without limit */
 #define ALTER_VERSION     3
 
 struct wanted {
@@ -24,7 +24,7 @@ struct wanted {
     int32_t index;
 };
 
-/* A partition of the request that is under way. */
+/* A partition of the request in flight. */
 struct proposed {
     struct uuid topic_id;
     int32_t index;
@@ -36,11 +36,11 @@ struct proposed {
 
 struct isr_changes {
     const struct fetching *fetching;
-    pthread_mutex_t lock; /* the two below */
+    pthread_mutex_t lock; /* guards the next two fields */
     struct list wanted;
-    bool busy; /* from the first wish until none is left */
+    bool busy; /* an AlterPartition request is queued or in flight */
 
-    /* whoever is at work: a worker, then the peers' thread */
+    /* owned in turn by a worker and the peers' thread */
     struct worker_job job;
     struct mail pausing;
     struct timer timer;
@@ -49,12 +49,13 @@ struct isr_changes {
     struct alter_partition_request body;
     struct proposed *proposed;
     unsigned count;
-    unsigned after_found; /* where the next answer is looked for first */
+    unsigned after_found; /* where find_proposed starts its next search */
 };
 
 /* ---- the request ---- */
 
-/* Up to AT_ONCE_MAX of them.  False: none is left, and the next wish begins anew. */
+/* Takes up to AT_ONCE_MAX queued partitions. Returns false if there are none; the next proposal then
+ * restarts the job. */
 static bool take_wanted(struct isr_changes *changes)
 {
     unsigned count = 0;
@@ -73,7 +74,7 @@ static bool take_wanted(struct isr_changes *changes)
     return count > 0;
 }
 
-/* False: the partition wants nothing any more. */
+/* Returns false if the partition no longer has a proposal. */
 static bool get_proposal(const struct isr_changes *changes, struct proposed *proposed)
 {
     struct partition *partition;
@@ -116,7 +117,7 @@ static bool fill_partition(struct isr_changes *changes, const struct proposed *p
     return true;
 }
 
-/* Controllers take one topic several times. */
+/* Uses one topic entry per partition: the controller accepts a topic several times. */
 static bool make_body(struct isr_changes *changes)
 {
     struct alter_partition_request *body = &changes->body;
@@ -142,14 +143,14 @@ static bool make_body(struct isr_changes *changes)
     return true;
 }
 
-/* ---- answers, on a worker ---- */
+/* ---- responses, on a worker ---- */
 
 static void want(struct isr_changes *changes, const struct uuid *topic_id, int32_t index)
 {
     struct wanted *wanted = malloc(sizeof *wanted);
     bool start;
 
-    if (wanted == NULL) { /* the partition waits for an answer until the metadata changes */
+    if (wanted == NULL) { /* the proposal then stays pending until the metadata changes */
         LOG_ERROR("replication.isr", "partition=%d reason=\"out of memory\"", index);
         return;
     }
@@ -217,7 +218,7 @@ static void pause_isr_changes(struct mail *mail)
     reactor_arm(reactor, &changes->timer, reactor_now_us(reactor) + AGAIN_US);
 }
 
-/* Answers come in the order of the request: each is looked for behind the one before. */
+/* The response is in request order, so each search starts after the previous match. */
 static struct proposed *find_proposed(struct isr_changes *changes, const struct uuid *topic_id, int32_t index)
 {
     for (unsigned i = 0; i < changes->count; i++) {
@@ -232,7 +233,8 @@ static struct proposed *find_proposed(struct isr_changes *changes, const struct 
     return NULL;
 }
 
-/* The ISR is in the arena from then on: the answer goes away.  Out of memory: as if there were none. */
+/* Copies the ISR into the arena, because the response is about to be freed. If memory runs out, the
+ * partition is treated as having no response. */
 static void keep_committed(struct isr_changes *changes, struct proposed *proposed,
                            const struct alter_partition_response_partition_data *data)
 {
@@ -249,10 +251,12 @@ static void keep_committed(struct isr_changes *changes, struct proposed *propose
                                                  .recovery_state = data->leader_recovery_state,
                                                  .isr = isr,
                                                  .isr_count = data->isr_count};
-    proposed->answered = data->error_code != KAFKA_NOT_CONTROLLER; /* our epochs are ahead of this one's */
+    /* NOT_CONTROLLER means that this broker's epochs are ahead of that controller's. */
+    proposed->answered = data->error_code != KAFKA_NOT_CONTROLLER;
 }
 
-/* Whether something was refused or not answered: it may be wanted again at once. */
+/* Returns true if a proposal was rejected or got no response. It may be queued again at once, so the
+ * sender backs off. */
 static bool is_to_pause(const struct isr_changes *changes)
 {
     for (unsigned i = 0; i < changes->count; i++) {
@@ -290,7 +294,7 @@ static void isr_answered(struct peer_request *request, link_err_t error, const c
         workers_submit(changes->fetching->workers, &changes->job);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct isr_changes *isr_changes_new(const struct fetching *fetching)
 {

@@ -1,7 +1,5 @@
-/* Tells the controllers which replicas are in sync, for the partitions that this broker leads:
- * AlterPartition.
- *
- * One request at a time, with all partitions that wait for one. */
+/* Sends the ISR proposals of the partitions that this broker leads to the controller (AlterPartition). One
+ * request is in flight at a time, and it batches the waiting proposals. */
 #ifndef PENSTOCK_BROKER_REPLICATION_ISR_CHANGES_H
 #define PENSTOCK_BROKER_REPLICATION_ISR_CHANGES_H
 
@@ -11,12 +9,12 @@
 struct isr_changes;
 struct partition;
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct isr_changes *isr_changes_new(const struct fetching *fetching);
-/* After peers_stop, and when no worker runs any more.  NULL is fine. */
+/* Call it after peers_stop, when no worker is running. Accepts NULL. */
 void isr_changes_free(struct isr_changes *changes);
 
-/* The partition has a proposal.  Any thread, whatever lock the partition holds. */
+/* Queues a partition that has a proposal. Any thread; the caller may hold the partition's locks. */
 void isr_changes_want(struct isr_changes *changes, struct partition *partition);
 
 #endif

@@ -32,7 +32,7 @@ static int64_t add_copied(struct copy_limits *limits, enum throttled_side side,
     int64_t rate;
     int64_t wait_us;
 
-    if (!partition_is_throttled(partition, side)) /* always where there are no limits */
+    if (!partition_is_throttled(partition, side)) /* always the case if `limits` is NULL */
         return 0;
     limit = &limits->of[side];
     rate = rate_of(limits, side);

@@ -14,13 +14,13 @@
 #include <stdlib.h>
 
 #define REPAIR_POLL_US       500000
-#define REPAIR_BACKOFF_MAX   7 /* the poll interval doubles so often: about a minute */
+#define REPAIR_BACKOFF_MAX   7 /* doublings of the poll interval, which reach about half a minute */
 #define REPAIR_TASKS_MAX     1024
 #define REPAIR_FETCH_BYTES   (1 << 20)
 #define REPAIR_FETCH_VERSION 13 /* has topic ids, and the replica id in its body */
 
-/* A suspicion, and after the check a known damage.  It holds no reference: deleting a partition would have to
- * wait for another broker. */
+/* Suspected damage, or confirmed damage after the check. The task holds no reference to the partition,
+ * because deleting the partition would then have to wait for another broker. */
 struct repair_task {
     struct list link;
     struct uuid topic_id;
@@ -42,20 +42,20 @@ struct repairs {
     struct list tasks;
     unsigned task_count;
 
-    /* the repair under way; NULL: none */
+    /* the repair in progress; `task` is NULL if there is none */
     struct repair_task *task;
     struct log_repair *repair;
     struct log_gap gap;
-    int32_t sources[REPLICAS_MAX]; /* the brokers to ask, in this order */
+    int32_t sources[REPLICAS_MAX]; /* the brokers to fetch from, in this order */
     unsigned source_count;
     unsigned source_at;
-    const char *refusal; /* why the last source could not help; static */
+    const char *refusal; /* why the last source could not help; a static string */
 
     struct peer_request request;
     struct fetch_request fetch;
     struct fetch_request_topic fetch_topic;
     struct fetch_request_partition fetch_partition;
-    struct frame_ref *frame; /* holds `records`; NULL: the fetch has failed */
+    struct frame_ref *frame; /* holds `records`; NULL if the fetch failed */
     struct wire_records records;
 };
 
@@ -90,7 +90,8 @@ static void collect_suspicion(struct partition *partition, void *arg)
     repairs->task_count++;
 }
 
-/* Whether another task knows of damage in this task's replica: at `damage`, or with NULL anywhere. */
+/* Returns true if another task has confirmed damage in the current task's replica: at `damage`, or
+ * anywhere if `damage` is NULL. */
 static bool is_known_damage(const struct repairs *repairs, const struct log_damage *damage)
 {
     LIST_FOR_EACH (link, &repairs->tasks) {
@@ -125,7 +126,7 @@ struct repaired_replica {
     unsigned visit;
 };
 
-/* False: it was deleted or is offline. */
+/* Returns false if the replica is deleted or offline. */
 static bool enter_replica(const struct repairs *repairs, struct repaired_replica *ret)
 {
     const struct repair_task *task = repairs->task;
@@ -160,7 +161,7 @@ static enum pst_status with_log(struct repairs *repairs,
 
 /* ---- the steps of a repair ---- */
 
-/* PST_OK: the damage is new or still there.  PST_NOT_FOUND: this task has nothing to repair. */
+/* Returns PST_OK if the damage is new or still there, and PST_NOT_FOUND if the task has nothing to repair. */
 static enum pst_status confirm_damage(struct repairs *repairs)
 {
     struct repair_task *task = repairs->task;
@@ -183,8 +184,8 @@ static enum pst_status confirm_damage(struct repairs *repairs)
     return PST_OK;
 }
 
-/* Any replica will do, in the ISR or not: it sends committed records only, and their leader epochs are
- * checked. */
+/* Any replica will do, in the ISR or not, because it sends only committed records and their leader epochs
+ * are checked. */
 static void choose_sources(struct repairs *repairs)
 {
     const struct metadata_image *image = metadata_acquire(repairs->fetching->metadata);
@@ -210,8 +211,8 @@ static void choose_sources(struct repairs *repairs)
     metadata_release(image);
 }
 
-/* A leader whose damage lies above the high watermark stays: no follower could copy the records behind the
- * damage, and a new leader would have them truncated. */
+/* A leader keeps its leadership if the damage lies above the high watermark. No follower could copy the
+ * records after the damage, so a new leader would cause them to be truncated. */
 static void announce_damage(const struct repairs *repairs)
 {
     struct repaired_replica replica;
@@ -269,7 +270,7 @@ static void report_repair(const struct repairs *repairs, const struct repaired_r
                   repair_failure(repairs, status));
 }
 
-/* The task stays until a check finds nothing: a segment may be damaged in several places. */
+/* The task stays until a check finds nothing, because a segment may be damaged in several places. */
 static void end_repair(struct repairs *repairs, enum pst_status status)
 {
     struct repair_task *task = repairs->task;
@@ -335,7 +336,7 @@ static enum pst_status take_repair_response(struct repairs *repairs)
     return ++repairs->source_at < repairs->source_count ? PST_OK : PST_CORRUPT;
 }
 
-/* True: a fetch is under way, and the caller owns nothing any more. */
+/* Returns true if a fetch is in flight. The caller then no longer owns `repairs`. */
 static bool continue_repair(struct repairs *repairs, enum pst_status status)
 {
     if (status == PST_OK) {
@@ -353,7 +354,7 @@ static bool continue_repair(struct repairs *repairs, enum pst_status status)
     return false;
 }
 
-/* Thread: a worker. */
+/* Runs on a worker. */
 static void run_repairs(struct worker_job *job)
 {
     struct repairs *repairs = CONTAINER_OF(job, struct repairs, job);
@@ -380,7 +381,7 @@ static void source_responded(struct peer_request *request, link_err_t error, con
     struct repairs *repairs = CONTAINER_OF(request, struct repairs, request);
     const struct fetch_response *response = body;
 
-    (void)text; /* the peers log it */
+    (void)text; /* broker/peers logs it */
     repairs->refusal = "the other replica does not respond";
     if (error == LINK_ERR_NONE && response->responses_count == 1 &&
         response->responses[0].partitions_count == 1) {
@@ -417,7 +418,7 @@ static void look_for_damage(struct timer *timer)
         wait_for_damage(&repairs->idle);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct repairs *repairs_start(struct fetching *fetching)
 {

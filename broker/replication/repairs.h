@@ -1,21 +1,22 @@
-/* Repairs damaged batches of this broker's replicas from the other replicas, one at a time.
+/* Repairs damaged batches of the local replicas from other replicas, one at a time.
  *
- * Whatever meets damage calls log_suspect (broker/log/repair.h).  A timer on the peers' thread notices that;
- * a worker checks the segment, fetches the damaged offsets, the leader first, and replaces the file. */
+ * Code that finds damage calls log_suspect (broker/log/repair.h). A timer on the peers' thread notices the
+ * report. A worker then checks the segment, fetches the damaged offsets, trying the leader first, and
+ * replaces the file. */
 #ifndef PENSTOCK_BROKER_REPLICATION_REPAIRS_H
 #define PENSTOCK_BROKER_REPLICATION_REPAIRS_H
 
 #include "broker/replication/fetcher.h"
 
-/* Kafka's "debugging consumer": any replica serves it up to the high watermark, and a leader does not take
- * its offset for a follower's position. */
+/* Kafka's "debugging consumer". Any replica serves it up to the high watermark, and a leader does not
+ * treat its offset as a follower's position. */
 #define REPAIR_REPLICA_ID (-2)
 
 struct repairs;
 
-/* Borrows `fetching` for life.  Any thread.  NULL: out of memory. */
+/* `fetching` must outlive the result. Any thread. Returns NULL if out of memory. */
 struct repairs *repairs_start(struct fetching *fetching);
-/* After peers_stop, and when no worker runs any more.  NULL is fine. */
+/* Call it after peers_stop, when no worker is running. Accepts NULL. */
 void repairs_free(struct repairs *repairs);
 
 #endif

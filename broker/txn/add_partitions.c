@@ -12,17 +12,17 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#define VERSION_OF_BATCHES   4    /* several transactions in a request, and questions without changes */
+#define VERSION_OF_BATCHES   4    /* has several transactions per request, and verify_only */
 #define VERSION_OF_ABORTABLE 5    /* knows TRANSACTION_ABORTABLE */
-#define QUESTIONS_MAX        1000 /* in one request */
+#define QUESTIONS_MAX        1000 /* per request */
 #define REQUEST_BYTES_MAX    (64u << 20)
-#define ANSWER_TIMEOUT_MS    30000 /* as clients wait for theirs */
+#define ANSWER_TIMEOUT_MS    30000 /* as long as clients wait for their response */
 
 typedef struct add_partitions_to_txn_request_transaction asked_txn;
 typedef struct add_partitions_to_txn_response_result answered_txn;
 
-/* The way to one coordinator.  Lock: the desk's; while it is busy, `request`, `arena` and `sent` belong to
- * the peers' thread. */
+/* The queue for one remote coordinator, guarded by the manager's lock. While is_busy is set, `request`,
+ * `arena` and `sent` belong to the peers' thread. */
 struct txn_line {
     struct txn_line *next;
     struct txn_desk *desk;
@@ -39,8 +39,8 @@ struct txn_desk {
     struct txn_desk_settings settings;
     pthread_mutex_t lock;
     struct txn_line *lines;
-    /* the peers' thread: */
-    struct list resting; /* struct txn_question, until their timers fire */
+    /* owned by the peers' thread */
+    struct list resting; /* struct txn_question, waiting for a retry */
     bool is_stopped;
 };
 
@@ -71,7 +71,7 @@ void txn_desk_free(struct txn_desk *desk)
     free(desk);
 }
 
-/* ---- answers, or another try ---- */
+/* ---- results and retries ---- */
 
 static bool meets_end(const struct txn_question *question, int16_t error)
 {
@@ -82,7 +82,7 @@ static bool meets_end(const struct txn_question *question, int16_t error)
 
 static void end_resting(struct txn_question *question)
 {
-    question->is_remote = true; /* for its owner: this is the peers' thread */
+    question->is_remote = true; /* tells the owner that this is the peers' thread */
     question->answered(question, KAFKA_CONCURRENT_TRANSACTIONS);
 }
 
@@ -147,7 +147,7 @@ void txn_desk_stop(struct txn_desk *desk)
         reactor_run(peers_reactor(desk->settings.peers), end_all_resting, desk);
 }
 
-/* ---- a coordinator in this process ---- */
+/* ---- the local coordinator ---- */
 
 static void answered_here(struct shard_request *request, int16_t error)
 {
@@ -167,9 +167,9 @@ static void ask_here(const struct txn_desk *desk, struct txn_question *question)
         question->answered(question, error);
 }
 
-/* ---- one elsewhere: the request ---- */
+/* ---- a remote coordinator: the request ---- */
 
-/* A transactional id may be in a request once. */
+/* A transactional id may appear only once in a request. */
 static bool is_sent(const struct txn_line *line, struct str txn_id)
 {
     LIST_FOR_EACH (link, &line->sent) {
@@ -200,7 +200,7 @@ static void clear_names(void *names)
     partition_names_clear(names);
 }
 
-/* False: out of memory. */
+/* Returns false if out of memory. */
 static bool fill_asked_txn(struct arena *arena, const struct txn_partitions_wanted *wanted, asked_txn *ret)
 {
     struct partition_names *names = arena_alloc_zero(arena, sizeof *names);
@@ -250,7 +250,7 @@ static bool fill_question_request(struct txn_line *line, int32_t count)
     return true;
 }
 
-/* ---- its answer ---- */
+/* ---- a remote coordinator: the response ---- */
 
 static const answered_txn *find_answer(const struct add_partitions_to_txn_response *response,
                                        struct str txn_id)
@@ -296,7 +296,7 @@ static void answer_sent(struct txn_line *line, const struct add_partitions_to_tx
     }
 }
 
-/* Sends what waits; with an error, all of it ends with that. */
+/* Sends the waiting calls. If `error` is set, fails them all with it instead. */
 static void go_on_with_line(struct txn_line *line, int16_t error)
 {
     struct txn_desk *desk = line->desk;
@@ -316,7 +316,7 @@ static void go_on_with_line(struct txn_line *line, int16_t error)
     peers_ask(desk->settings.peers, line->broker_id, &line->request);
 }
 
-/* Thread: the peers'. */
+/* Runs on the peers' thread. */
 static void questions_answered(struct peer_request *request, link_err_t code, const char *text,
                                const void *response)
 {
@@ -334,12 +334,13 @@ static void questions_answered(struct peer_request *request, link_err_t code, co
                                                                          : answer->error_code;
     }
     answer_sent(line, answer, error);
-    go_on_with_line(line, code == LINK_ERR_CLOSED ? error : KAFKA_NONE); /* then the broker stops */
+    /* LINK_ERR_CLOSED means that the broker is stopping. */
+    go_on_with_line(line, code == LINK_ERR_CLOSED ? error : KAFKA_NONE);
 }
 
-/* ---- who is asked ---- */
+/* ---- finding the coordinator ---- */
 
-/* The desk is locked.  NULL: out of memory. */
+/* The caller holds the manager's lock. Returns NULL if out of memory. */
 static struct txn_line *line_to(struct txn_desk *desk, int32_t broker_id)
 {
     struct txn_line *line = desk->lines;
@@ -385,7 +386,7 @@ static void ask_broker(struct txn_desk *desk, int32_t broker_id, struct txn_ques
         go_on_with_line(line, KAFKA_NONE);
 }
 
-/* METADATA_NO_LEADER: there is none now. */
+/* Returns METADATA_NO_LEADER if there is no coordinator now. */
 static int32_t find_coordinator(const struct txn_desk *desk, struct str txn_id)
 {
     const struct metadata_image *image = metadata_acquire(desk->settings.metadata);

@@ -1,9 +1,10 @@
-/* Questions to the coordinator of a transactional id, on whatever broker it is: are these partitions in its
- * transaction, or add them.
+/* The add-partitions manager. It asks a transaction's coordinator, on whichever broker, to add partitions
+ * to the transaction or to verify that they are in it.
  *
- * A coordinator elsewhere has one request of ours at a time, with everything that was asked meanwhile in the
- * next.  While the producer's last transaction still ends, one that adds partitions is asked again for a
- * moment (add.partitions.to.txn.retry.backoff.*): clients would pause for longer.  Thread: any. */
+ * Each remote coordinator has one request in flight, and the calls made meanwhile are batched into the
+ * next. While the producer's previous transaction is still ending, a call that adds partitions is retried
+ * briefly (add.partitions.to.txn.retry.backoff.*), because the client would back off for longer. Threads:
+ * any. */
 #ifndef PENSTOCK_BROKER_TXN_ADD_PARTITIONS_H
 #define PENSTOCK_BROKER_TXN_ADD_PARTITIONS_H
 
@@ -16,12 +17,13 @@ struct metadata;
 struct peers;
 struct txn_desk;
 
-/* Embedded by its owner, which keeps it, and all it points to, until `answered`. */
+/* One call to a coordinator. The owner embeds it, and keeps it and everything it points to until the
+ * callback. */
 struct txn_question {
-    struct txn_partitions_wanted wanted; /* the errors of its partitions are the answer */
-    /* Other than KAFKA_NONE: an error of all partitions.  Thread: the coordinator's, where a marker of the
-     * transaction cannot overtake the caller; with `is_remote` the peers', which must not block.  May free
-     * the question. */
+    struct txn_partitions_wanted wanted; /* each partition's `error` receives its result */
+    /* An `error` other than KAFKA_NONE applies to all partitions. Runs on the coordinator's thread, where
+     * no marker of the transaction can overtake the caller. With `is_remote` it runs on the peers' thread
+     * and must not block. It may free the call. */
     void (*answered)(struct txn_question *question, int16_t error);
     bool is_remote; /* out */
 
@@ -31,26 +33,26 @@ struct txn_question {
     struct list link;
     struct mail mail;
     struct timer timer;
-    int64_t asked_us; /* first */
+    int64_t asked_us; /* time of the first attempt */
 };
 
-struct txn_desk_settings { /* all borrowed */
+struct txn_desk_settings { /* all pointers are borrowed */
     struct coordinator *txns;
     struct metadata *metadata;
-    struct peers *peers; /* NULL: alone */
+    struct peers *peers; /* NULL on a standalone broker */
     const struct broker_options *options;
     int32_t node_id;
 };
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct txn_desk *txn_desk_new(const struct txn_desk_settings *settings);
-/* Ends the questions that wait for a transaction to end.  Before peers_stop, when nothing new is asked.  NULL
- * is fine. */
+/* Fails the calls that wait for a retry. Call it before peers_stop, when no new calls are made. Accepts
+ * NULL. */
 void txn_desk_stop(struct txn_desk *desk);
-/* Once no question is open: after peers_stop.  NULL is fine. */
+/* Call it after peers_stop, when no call is open. Accepts NULL. */
 void txn_desk_free(struct txn_desk *desk);
 
-/* `answered` may be called before this returns. */
+/* The callback may run before this returns. */
 void txn_ask(struct txn_desk *desk, struct txn_question *question);
 
 #endif

@@ -11,7 +11,7 @@
 
 #include <stdlib.h>
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static enum pst_status open_txn_table(struct shard *shard)
 {
@@ -82,7 +82,8 @@ static void expire_txn_ids(struct shard *shard, struct shard_timer *timer)
     struct txn_table *table = txn_table(shard);
     int64_t before_ms = shard_now_ms(shard) - OPTION_NOW(options, transactional_id_expiration_ms);
     size_t count = shard_is_writable(shard) ? hashmap_count(table->txns) : 0;
-    struct txn **expired = calloc(count + 1, sizeof(struct txn *)); /* dropping changes the map */
+    /* Collect the ids first, because dropping one changes the map. */
+    struct txn **expired = calloc(count + 1, sizeof(struct txn *));
     size_t cursor = 0;
     size_t found = 0;
     void *value;
@@ -98,7 +99,7 @@ static void expire_txn_ids(struct shard *shard, struct shard_timer *timer)
     }
     for (size_t i = 0; i < found; i++) {
         txn_write_tombstone(shard, expired[i]);
-        shard_end_operation(shard); /* each one of its own */
+        shard_end_operation(shard); /* one operation per id */
         txn_drop(shard, expired[i]);
     }
     free(expired);

@@ -1,5 +1,5 @@
-/* The coordinator of transactions as broker/coordinator runs it.  Only the broker and tests include this:
- * kind.c knows everything else in this folder. */
+/* The shard kind with which broker/coordinator runs the transaction coordinator. Only the broker's startup
+ * and tests include this header, because kind.c depends on everything else in this folder. */
 #ifndef PENSTOCK_BROKER_TXN_KIND_H
 #define PENSTOCK_BROKER_TXN_KIND_H
 

@@ -17,20 +17,20 @@ static bool new_producer_id(void *arg, int64_t *ret)
 
 /* ---- markers that are not written at once ---- */
 
-/* One on its way to the group coordinator, to another broker, or to the replicas of a partition that we lead.
- * It comes back to the transaction's shard. */
+/* A marker that waits for the group coordinator, another broker, or the followers of a local partition.
+ * Its result goes back to the transaction's shard. */
 struct errand {
     struct txn_outside *outside;
-    int32_t home; /* partition of the transaction */
+    int32_t home; /* the transaction's partition of __transaction_state */
     struct txn_marked_partition marked;
     struct shard_request request;
     struct posted_marker posted;
     struct partition_promise promise;
-    struct partition *partition; /* referenced until the promise has ended */
-    char names[];                /* of the transaction and the topic */
+    struct partition *partition; /* a reference, held until the ack finishes */
+    char names[];                /* the transactional id and the topic name */
 };
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 static struct errand *errand_new(struct txn_outside *outside, const struct shard *shard, struct str txn_id,
                                  struct str topic, int32_t index, const struct txn_marker *marker)
 {
@@ -51,8 +51,8 @@ static struct errand *errand_new(struct txn_outside *outside, const struct shard
     return errand;
 }
 
-/* Whether nothing more is to be done for this partition.  INVALID_PRODUCER_EPOCH: a later transaction of the
- * producer has been there, so this one has ended. */
+/* Returns true if the partition needs no further attempt. INVALID_PRODUCER_EPOCH means that a later
+ * transaction of the producer has written there, so this one has ended. */
 static bool is_settled(int16_t error)
 {
     return error == KAFKA_NONE || error == KAFKA_INVALID_PRODUCER_EPOCH ||
@@ -61,7 +61,7 @@ static bool is_settled(int16_t error)
 
 static void free_errand(struct shard_request *request, int16_t error)
 {
-    (void)error; /* a shard that was thrown away asks again when it is loaded */
+    (void)error; /* a discarded shard resends its markers after it is reloaded */
     free(CONTAINER_OF(request, struct errand, request));
 }
 
@@ -74,18 +74,19 @@ static void end_errand(struct errand *errand, int16_t error)
         free(errand);
 }
 
-/* Thread: the group coordinator's. */
+/* Runs on the group coordinator's thread. */
 static void offsets_marked(struct shard_request *request, int16_t error)
 {
     end_errand(CONTAINER_OF(request, struct errand, request), error);
 }
 
-/* Thread: the peers'. */
+/* Runs on the peers' thread. */
 static void marker_answered(struct posted_marker *posted, int16_t error)
 {
     struct errand *errand = CONTAINER_OF(posted, struct errand, posted);
 
-    if (error != KAFKA_NONE && error != KAFKA_NETWORK_EXCEPTION) /* that was said once for all of them */
+    /* Network errors were already logged once for the whole request. */
+    if (error != KAFKA_NONE && error != KAFKA_NETWORK_EXCEPTION)
         LOG_WARN("txn.marker", "id=%.*s topic=%.*s partition=%d error=%s", STR_FORMAT(errand->marked.txn_id),
                  STR_FORMAT(posted->topic), posted->index, kafka_error_name(error));
     end_errand(errand, error);
@@ -111,13 +112,13 @@ static enum txn_marking mark_elsewhere(struct errand *errand, int32_t leader)
     return TXN_MARK_PENDING;
 }
 
-/* ---- those that we write ---- */
+/* ---- markers for local partitions ---- */
 
 static enum txn_marking marking_of(enum append_outcome outcome)
 {
     switch (outcome) {
     case APPEND_OK:
-    case APPEND_INVALID_PRODUCER_EPOCH: /* as above */
+    case APPEND_INVALID_PRODUCER_EPOCH: /* see is_settled */
         return TXN_MARKED;
     case APPEND_COORDINATOR_FENCED:
         return TXN_MARK_FENCED;
@@ -165,11 +166,11 @@ static enum txn_marking mark_here(struct txn_outside *outside, const struct shar
     return TXN_MARK_PENDING;
 }
 
-/* ---- which way ---- */
+/* ---- routing ---- */
 
 #define PARTITION_IS_GONE (-2)
 
-/* The partition's leader, METADATA_NO_LEADER or PARTITION_IS_GONE. */
+/* Returns the partition's leader, METADATA_NO_LEADER or PARTITION_IS_GONE. */
 static int32_t leader_of(const struct shard *shard, struct str topic, int32_t index)
 {
     const struct metadata_topic *found = metadata_topic_find(shard->image, topic);
@@ -191,8 +192,9 @@ static enum txn_marking mark(void *arg, struct shard *shard, struct str txn_id, 
         return TXN_MARK_FAILED;
     if (leader == PARTITION_IS_GONE)
         return TXN_MARKED;
+    /* Standalone, the partition was deleted. In a cluster it may not have been created here yet. */
     if (leader == outside->node_id && registry_find(outside->registry, topic, index, &partition) != PST_OK)
-        return outside->peers == NULL ? TXN_MARKED : TXN_MARK_FAILED; /* deleted; or it is just moving in */
+        return outside->peers == NULL ? TXN_MARKED : TXN_MARK_FAILED;
     if (partition != NULL && !str_equal_text(topic, outside->groups_topic)) {
         marking = mark_here(outside, shard, partition, txn_id, marker);
     } else {

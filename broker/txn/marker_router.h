@@ -1,11 +1,11 @@
-/* What transactions need from the rest of the broker (struct txn_context): producer ids, and markers in
- * partitions.
+/* Implements struct txn_context: supplies producer ids, and routes each transaction marker to its
+ * partition.
  *
- * Where this node leads the partition, a marker goes straight into its log.  In the group coordinator's topic
- * that coordinator writes it, for it must know what happens to offsets.  Other leaders are asked
- * (marker_sender.h).
+ * If this broker leads the partition, the marker goes straight into the log. In __consumer_offsets the
+ * group coordinator writes it, because that coordinator must apply the outcome to the offsets. Markers for
+ * other leaders go through marker_sender.h.
  *
- * Thread: those of the coordinator of transactions. */
+ * Threads: the transaction coordinator's. */
 #ifndef PENSTOCK_BROKER_TXN_MARKER_ROUTER_H
 #define PENSTOCK_BROKER_TXN_MARKER_ROUTER_H
 
@@ -14,22 +14,22 @@
 #include "broker/txn/producer_ids.h"
 #include "broker/txn/table.h"
 
-struct txn_outside { /* all borrowed */
+struct txn_outside { /* all pointers are borrowed */
     const struct clock *clock;
     struct registry *registry;
-    struct peers *peers; /* NULL: alone */
+    struct peers *peers; /* NULL on a standalone broker */
     int32_t node_id;
     struct producer_ids *producer_ids;
     struct coordinator *txns;
     struct coordinator *groups;
     const char *groups_topic;
-    /* Runs on a shard of theirs; body: struct txn_marker. */
+    /* Runs on a shard of the group coordinator. The body is a struct txn_marker. */
     void (*write_offsets_marker)(struct shard *shard, struct shard_request *request);
-    struct txn_context context; /* this one and the next are txn_outside_init's */
+    struct txn_context context; /* txn_outside_init sets this field and the next */
     struct marker_post post;
 };
 
-/* In a cluster it also asks for producer ids, so that there are some when controllers are away. */
+/* In a cluster, also prefetches producer ids, so that some are available while the controllers are down. */
 void txn_outside_init(struct txn_outside *outside);
 
 #endif

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 #define PARCEL_BYTES_MAX  (64u << 20)
-#define ANSWER_TIMEOUT_MS 30000 /* the leader waits for its replicas */
+#define ANSWER_TIMEOUT_MS 30000 /* the leader waits for its followers */
 
 typedef struct write_txn_markers_request_writable_txn_marker marker_entry;
 typedef struct write_txn_markers_request_writable_txn_marker_topic topic_entry;
@@ -22,7 +22,7 @@ struct parcel {
     int32_t broker_id;
     struct list markers; /* struct posted_marker */
     uint32_t count;
-    struct arena *arena; /* of the body */
+    struct arena *arena; /* holds `body` */
     struct write_txn_markers_request body;
     struct peer_request request;
 };
@@ -35,7 +35,7 @@ static bool is_of_entry(const marker_entry *entry, const struct txn_marker *mark
            entry->coordinator_epoch == marker->coordinator_epoch;
 }
 
-/* False: out of memory. */
+/* Returns false if out of memory. */
 static bool fill_parcel(struct parcel *parcel)
 {
     struct write_txn_markers_request *body = &parcel->body;
@@ -72,7 +72,7 @@ static bool fill_parcel(struct parcel *parcel)
     return true;
 }
 
-/* ---- its answer ---- */
+/* ---- the response ---- */
 
 static int16_t error_in_entry(const struct write_txn_markers_response_writable_txn_marker_result *entry,
                               const struct posted_marker *posted)
@@ -87,7 +87,8 @@ static int16_t error_in_entry(const struct write_txn_markers_response_writable_t
     return KAFKA_UNKNOWN_SERVER_ERROR;
 }
 
-/* *at: where the entry of the marker before was found; most follow it. */
+/* *at is the entry of the previous marker. The search starts there, because most entries are in request
+ * order. */
 static int16_t error_in_answer(const struct write_txn_markers_response *response,
                                const struct posted_marker *posted, int32_t *at)
 {
@@ -102,7 +103,7 @@ static int16_t error_in_answer(const struct write_txn_markers_response *response
     return KAFKA_UNKNOWN_SERVER_ERROR;
 }
 
-/* `response` NULL: all end with the error. */
+/* If `response` is NULL, all markers fail with `error`. */
 static void end_parcel(struct parcel *parcel, const struct write_txn_markers_response *response,
                        int16_t error)
 {

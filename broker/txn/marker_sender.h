@@ -1,6 +1,7 @@
-/* Markers for partitions that other brokers lead: one request a broker, with all that a turn has for it.
+/* Sends markers to the brokers that lead their partitions: one WriteTxnMarkers request per broker and
+ * turn.
  *
- * Thread: that of the coordinator of transactions. */
+ * Threads: the transaction coordinator's. */
 #ifndef PENSTOCK_BROKER_TXN_MARKER_SENDER_H
 #define PENSTOCK_BROKER_TXN_MARKER_SENDER_H
 
@@ -10,13 +11,13 @@
 
 struct peers;
 
-/* Embedded by its owner, which keeps it, and the topic's name, until `answered`. */
+/* The owner embeds it, and keeps it and the topic name until the callback. */
 struct posted_marker {
     struct str topic;
     int32_t index;
     struct txn_marker marker;
-    /* What the leader says: KAFKA_NONE when the marker is in the log of all replicas in sync.  Thread: the
-     * peers', or the caller's. */
+    /* Reports the leader's result: KAFKA_NONE once the whole ISR has the marker. Runs on the peers' thread
+     * or the caller's. */
     void (*answered)(struct posted_marker *posted, int16_t error);
     struct list link; /* private */
 };
@@ -24,12 +25,12 @@ struct posted_marker {
 struct parcel;
 
 struct marker_post {
-    struct peers *peers; /* borrowed; NULL: alone */
-    struct parcel *open; /* private; begins as NULL */
+    struct peers *peers; /* borrowed; NULL on a standalone broker */
+    struct parcel *open; /* private; initially NULL */
 };
 
-/* To be sent with the next marker_post_send.  Markers of one producer that follow each other share an entry
- * of the request. */
+/* Queues a marker for the next marker_post_send. Consecutive markers of one producer share an entry of the
+ * request. */
 void marker_post_add(struct marker_post *post, int32_t broker_id, struct posted_marker *posted);
 void marker_post_send(struct marker_post *post);
 

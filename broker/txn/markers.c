@@ -4,8 +4,8 @@
 
 #include "msg/end_txn.h"
 
-#define RETRY_MS    100 /* until a marker that could not be written is tried again */
-#define PATIENCE_MS 500 /* EndTxn waits so long for markers that are on their way */
+#define RETRY_MS    100 /* delay before a failed marker is retried */
+#define PATIENCE_MS 500 /* how long EndTxn waits for markers in flight */
 
 void txn_answer_waiting(struct shard *shard, struct txn *txn)
 {
@@ -30,7 +30,7 @@ static void complete_if_marked(struct shard *shard, struct txn *txn)
     txn_answer_waiting(shard, txn);
 }
 
-/* Answers the client now: the disk may be away for long. */
+/* Responds to the client now, because the partition may be unavailable for a long time. */
 static void try_markers_later(struct shard *shard, struct txn *txn)
 {
     txn_answer_waiting(shard, txn);
@@ -57,7 +57,7 @@ static void mark_partitions(struct shard *shard, struct txn *txn)
             partition_names_remove(&txn->partitions, partition);
             break;
         case TXN_MARK_PENDING:
-        case TXN_MARK_FENCED: /* it stays asked for the life of this shard */
+        case TXN_MARK_FENCED: /* this shard never sends the marker again */
             partition->is_asked = true;
             break;
         case TXN_MARK_FAILED:
@@ -81,7 +81,7 @@ void txn_decisions_committed(struct shard *shard)
             continue;
         list_remove(link);
         mark_partitions(shard, txn);
-        shard_end_operation(shard); /* one operation for each, so any number may end at once */
+        shard_end_operation(shard); /* one operation each, so that any number may end in one turn */
     }
     if (context->marks_end != NULL)
         context->marks_end(context->arg);
@@ -110,8 +110,8 @@ void txn_marked(struct shard *shard, struct shard_request *request)
     struct txn *txn = txn_find(shard, marked->txn_id);
     struct named_partition *partition;
 
-    /* A shard that was loaded again asks for its own markers.  It may be ending the producer's next
-     * transaction by now, which has the same epoch before transaction.version 2. */
+    /* Ignore results for an earlier shard. A reloaded shard sends its own markers, and may by now be
+     * ending the producer's next transaction, which has the same epoch before transaction.version 2. */
     if (marked->shard_serial == shard->serial && txn != NULL && txn_is_ending(txn) &&
         txn->producer_id == marked->marker.producer_id && txn->epoch == marked->marker.producer_epoch) {
         partition = partition_names_find(&txn->partitions, marked->topic, marked->index);

@@ -10,7 +10,7 @@ static int compare_named_partition(const struct named_partition *item, struct st
     return order != 0 ? order : (item->index > index) - (item->index < index);
 }
 
-/* Where it is (*ret_found) or belongs. */
+/* Returns the partition's position, or its insertion point if *ret_found is false. */
 static uint32_t named_partition_place(const struct partition_names *list, struct str topic, int32_t index,
                                       bool *ret_found)
 {

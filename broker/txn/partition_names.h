@@ -1,4 +1,4 @@
-/* Partitions by name: sorted by topic, then number, without duplicates.  Thread: its owner only. */
+/* A list of partitions, sorted by topic name and index, without duplicates. Not thread-safe. */
 #ifndef PENSTOCK_BROKER_TXN_PARTITION_NAMES_H
 #define PENSTOCK_BROKER_TXN_PARTITION_NAMES_H
 
@@ -10,9 +10,9 @@
 #include <stdint.h>
 
 struct named_partition {
-    struct str topic; /* malloc'ed, the list's */
+    struct str topic; /* allocated and owned by the list */
     int32_t index;
-    bool is_asked; /* its marker has been asked for and not written yet (markers.c) */
+    bool is_asked; /* its marker was requested but is not yet written (markers.c) */
 };
 
 struct partition_names {
@@ -22,13 +22,13 @@ struct partition_names {
 };
 
 bool partition_names_has(const struct partition_names *list, struct str topic, int32_t index);
-/* PST_NOMEM: unchanged. */
+/* After PST_NOMEM the list is unchanged. */
 MUST_CHECK enum pst_status partition_names_add(struct partition_names *list, struct str topic, int32_t index);
-/* NULL: not in it. */
+/* Returns NULL if the partition is not in the list. */
 struct named_partition *partition_names_find(const struct partition_names *list, struct str topic,
                                              int32_t index);
 void partition_names_remove(struct partition_names *list, struct named_partition *partition);
-void partition_names_clear(struct partition_names *list); /* frees everything; it can be used again */
+void partition_names_clear(struct partition_names *list); /* frees all memory; the list stays usable */
 
 /* The partitions of one topic, as messages list them. */
 struct named_topic {
@@ -37,7 +37,8 @@ struct named_topic {
     int32_t count;
 };
 
-/* Memory from the arena; names are the list's.  NULL: over its budget. */
+/* The result is allocated in the arena, but the names belong to the list. Returns NULL if the arena is
+ * full. */
 struct named_topic *partition_names_by_topic(const struct partition_names *list, struct arena *arena,
                                              int32_t *ret_count);
 

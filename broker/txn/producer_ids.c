@@ -9,24 +9,24 @@
 #include <stdlib.h>
 
 #define NO_BLOCK         (-1)
-#define LEFT_AT_PREFETCH (METADATA_PRODUCER_ID_BLOCK / 10) /* as in Kafka: when 90 % are used */
+#define LEFT_AT_PREFETCH (METADATA_PRODUCER_ID_BLOCK / 10) /* as in Kafka: at 90 % used */
 
 struct producer_ids {
     struct workers *control;
     struct metadata *metadata;
     pthread_mutex_t lock;
     int64_t next;
-    int64_t end;       /* of the block; next == end: empty */
-    int64_t spare;     /* first id of the block after this one; NO_BLOCK */
+    int64_t end;       /* end of the block, which is empty if next == end */
+    int64_t spare;     /* first id of the prefetched block, or NO_BLOCK */
     bool is_refilling; /* from producer_ids_take until `own` is done */
     struct worker_job job;
     struct producer_ids_refill own;
 
-    /* control thread */
+    /* owned by the control thread */
     struct list waiting; /* struct producer_ids_refill */
     struct metadata_intent intent;
-    bool is_asking; /* the intent is on its way */
-    int64_t first;  /* of the block it brings */
+    bool is_asking; /* the metadata operation is in flight */
+    int64_t first;  /* first id of the block that the operation allocates */
 };
 
 static void await_block(struct producer_ids *ids, struct producer_ids_refill *refill)
@@ -38,13 +38,13 @@ static void await_block(struct producer_ids *ids, struct producer_ids_refill *re
     metadata_allocate_producer_ids(ids->metadata, &ids->first, &ids->intent);
 }
 
-/* The lock is held. */
+/* The caller holds `lock`. */
 static bool runs_low(const struct producer_ids *ids)
 {
     return ids->spare == NO_BLOCK && ids->end - ids->next <= LEFT_AT_PREFETCH;
 }
 
-/* The lock is held. */
+/* The caller holds `lock`. */
 static void begin_spare_if_empty(struct producer_ids *ids)
 {
     if (ids->next < ids->end || ids->spare == NO_BLOCK)
@@ -60,7 +60,7 @@ static void run_refill(struct worker_job *job)
     bool is_needed;
 
     pthread_mutex_lock(&ids->lock);
-    is_needed = ids->is_refilling = runs_low(ids); /* a block may have come since */
+    is_needed = ids->is_refilling = runs_low(ids); /* a block may have arrived since */
     pthread_mutex_unlock(&ids->lock);
     if (is_needed)
         await_block(ids, &ids->own);
@@ -108,7 +108,7 @@ void producer_ids_set_metadata(struct producer_ids *ids, struct metadata *metada
     ids->metadata = metadata;
 }
 
-/* The lock is held. */
+/* The caller holds `lock`. */
 static void start_refill(struct producer_ids *ids)
 {
     if (ids->is_refilling)
@@ -152,7 +152,7 @@ bool producer_ids_are_left(struct producer_ids *ids)
 static void block_allocated(struct metadata_intent *intent)
 {
     struct producer_ids *ids = CONTAINER_OF(intent, struct producer_ids, intent);
-    int16_t error = intent->error; /* a waiter may send the intent again */
+    int16_t error = intent->error; /* copied, because a waiter may resubmit the operation */
     struct list served;
 
     if (error == KAFKA_NONE) {
@@ -162,7 +162,7 @@ static void block_allocated(struct metadata_intent *intent)
         pthread_mutex_unlock(&ids->lock);
     }
     ids->is_asking = false;
-    /* a new head for the list, so that those who ask again now wait for the next answer */
+    /* Move the waiters to a local list, so that those that retry now wait for the next result. */
     list_push_back(&ids->waiting, &served);
     list_remove(&ids->waiting);
     while (!list_is_empty(&served)) {
@@ -175,7 +175,7 @@ static void block_allocated(struct metadata_intent *intent)
 
 void producer_ids_refill(struct producer_ids *ids, struct producer_ids_refill *refill)
 {
-    if (producer_ids_are_left(ids)) /* an earlier refill has got a block */
+    if (producer_ids_are_left(ids)) /* an earlier refill got a block */
         refill->done(refill, KAFKA_NONE);
     else
         await_block(ids, refill);

@@ -1,4 +1,4 @@
-/* Producer ids of the current block.  Any thread, unless said otherwise. */
+/* Hands out producer ids from blocks that the metadata allocates. Threads: any, unless stated otherwise. */
 #ifndef PENSTOCK_BROKER_TXN_PRODUCER_IDS_H
 #define PENSTOCK_BROKER_TXN_PRODUCER_IDS_H
 
@@ -11,31 +11,33 @@ struct metadata;
 struct producer_ids;
 struct workers;
 
-/* Empty.  `control` is the thread of metadata changes.  NULL: out of memory. */
+/* Starts without ids. `control` is the control thread. Returns NULL if out of memory. */
 struct producer_ids *producer_ids_new(struct workers *control);
-void producer_ids_free(struct producer_ids *ids); /* NULL is fine */
-/* Where blocks come from; to be set before the first producer_ids_take. */
+void producer_ids_free(struct producer_ids *ids); /* accepts NULL */
+/* Sets the source of blocks. Call it before the first producer_ids_take. */
 void producer_ids_set_metadata(struct producer_ids *ids, struct metadata *metadata);
 
-/* Asks for a block before somebody needs it: whoever decides about them may be away then.  For a broker that
- * has just registered. */
+/* Prefetches a block, because the controller may be down when the first id is needed. Call it once the
+ * broker has registered. */
 void producer_ids_prepare(struct producer_ids *ids);
 
-/* Asks for the next block when 90 % of this one are used.  False: no id is left; a block is on its way. */
+/* Takes an id, and requests the next block when 90 % of this one is used. Returns false if no id is left;
+ * a block has then been requested. */
 bool producer_ids_take(struct producer_ids *ids, int64_t *ret);
 bool producer_ids_are_left(struct producer_ids *ids);
 
-/* Embedded by its owner, which keeps it until `done`. */
+/* The owner embeds it and keeps it until `done`. */
 struct producer_ids_refill {
-    /* Thread: control.  KAFKA_NONE, or why there is no new block.  May free the struct. */
+    /* Runs on the control thread with KAFKA_NONE, or the reason why there is no new block. It may free the
+     * struct. */
     void (*done)(struct producer_ids_refill *refill, int16_t error);
 
     /* private */
     struct list link;
 };
 
-/* Gets a new block if the old one is used up; all who ask meanwhile wait for the same one.  Thread: control.
- * `done` may be called before this returns. */
+/* Gets a new block if the current one is used up. Concurrent callers wait for the same block. Control
+ * thread. `done` may be called before this returns. */
 void producer_ids_refill(struct producer_ids *ids, struct producer_ids_refill *refill);
 
 #endif

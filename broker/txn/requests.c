@@ -9,7 +9,7 @@
 #include "msg/end_txn.h"
 #include "msg/init_producer_id.h"
 
-#define NO_ID_RETRY_MS 1000 /* until the next attempt to abort a transaction that has timed out */
+#define NO_ID_RETRY_MS 1000 /* delay before retrying the abort of a timed-out transaction */
 
 static int16_t next_producer_id(const struct shard *shard, int64_t *ret)
 {
@@ -34,7 +34,7 @@ static int16_t decide(struct shard *shard, struct txn *txn, bool commit, int16_t
     return KAFKA_NONE;
 }
 
-/* Aborts the open transaction and fences its producer: the epoch rises, and no client is told the new one. */
+/* Aborts the open transaction and fences its producer by bumping the epoch without telling any client. */
 static int16_t fence(struct shard *shard, struct txn *txn)
 {
     int16_t version =
@@ -42,7 +42,7 @@ static int16_t fence(struct shard *shard, struct txn *txn)
 
     if (!shard_is_writable(shard))
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
-    if (version < TXN_VERSION_EPOCHS) { /* since then the end of a transaction raises the epoch */
+    if (version < TXN_VERSION_EPOCHS) { /* from that version on, ending a transaction bumps the epoch */
         txn->epoch = (int16_t)(txn->epoch < INT16_MAX ? txn->epoch + 1 : txn->epoch);
         txn->last_epoch = -1;
         version = 0;
@@ -68,13 +68,13 @@ void txn_watch(struct shard *shard, struct txn *txn)
 
     shard_timer_stop(shard, &txn->timer);
     shard_timer_init(&txn->timer, time_out);
-    if (txn->timeout_ms != INT32_MAX) /* else another coordinator decides (two-phase commit) */
+    if (txn->timeout_ms != INT32_MAX) /* otherwise an external coordinator decides (two-phase commit) */
         shard_timer_start(shard, &txn->timer, left_ms < 0 ? 0 : left_ms + 1);
 }
 
 /* ---- InitProducerId ---- */
 
-/* The producer id and epoch that the client says it had. */
+/* The producer id and epoch that the client claims to have had. */
 struct claim {
     bool made;
     int64_t producer_id;
@@ -87,8 +87,8 @@ static bool is_claim_fenced(const struct txn *txn, const struct claim *claim)
            !(claim->producer_id == txn->previous_producer_id && claim->epoch >= TXN_EPOCH_LAST);
 }
 
-/* Gives the producer the next epoch, or, when it repeats a request whose answer was lost, the same one
- * again. */
+/* Gives the producer the next epoch, or the same one again if it retries a request whose response was
+ * lost. */
 static int16_t raise_epoch(struct shard *shard, struct txn *txn, const struct claim *claim,
                            int32_t timeout_ms)
 {
@@ -121,7 +121,7 @@ static int16_t begin_producer(struct shard *shard, struct txn *txn, const struct
         return KAFKA_COORDINATOR_NOT_AVAILABLE;
     if (txn->state == TXN_ONGOING) {
         error = fence(shard, txn);
-        return error == KAFKA_NONE ? KAFKA_CONCURRENT_TRANSACTIONS : error; /* the client asks again */
+        return error == KAFKA_NONE ? KAFKA_CONCURRENT_TRANSACTIONS : error; /* the client retries */
     }
     if (!txn_is_exhausted(txn) || (claim->made && claim->epoch != txn->epoch))
         return raise_epoch(shard, txn, claim, timeout_ms);
@@ -131,7 +131,7 @@ static int16_t begin_producer(struct shard *shard, struct txn *txn, const struct
     return error;
 }
 
-/* A new transactional id with a new producer id. */
+/* Creates a transactional id with a new producer id. */
 static int16_t make_txn(struct shard *shard, struct str id, struct txn **ret)
 {
     int64_t producer_id;
@@ -250,7 +250,7 @@ void txn_add_partitions(struct shard *shard, struct shard_request *request)
 
 /* ---- EndTxn ---- */
 
-/* KAFKA_NONE, or why the transaction cannot end like this.  *ret_is_over: it already has. */
+/* Returns KAFKA_NONE, or why the transaction cannot end this way. Sets *ret_is_over if it already has. */
 static int16_t check_end(const struct txn *txn, const struct end_txn_request *end, bool *ret_is_over)
 {
     bool is_complete = txn->state == TXN_COMPLETE_COMMIT || txn->state == TXN_COMPLETE_ABORT;
@@ -265,8 +265,8 @@ static int16_t check_end(const struct txn *txn, const struct end_txn_request *en
     return txn->state == TXN_ONGOING || *ret_is_over ? KAFKA_NONE : KAFKA_INVALID_TXN_STATE;
 }
 
-/* The same for clients whose epoch rises with every end: a repeated request has the previous epoch, and an
- * abort is always possible. */
+/* Like check_end, for clients whose epoch is bumped by every EndTxn. A retry carries the previous epoch,
+ * and an abort is always possible. */
 static int16_t check_end_with_epochs(const struct txn *txn, const struct end_txn_request *end,
                                      bool *ret_is_over)
 {

@@ -1,6 +1,6 @@
-/* What a shard of __transaction_state holds: transactional ids.
+/* The state of a shard of __transaction_state: its transactional ids.
  *
- * Thread: the shard's. */
+ * Threads: the shard's. */
 #ifndef PENSTOCK_BROKER_TXN_TABLE_H
 #define PENSTOCK_BROKER_TXN_TABLE_H
 
@@ -12,9 +12,9 @@
 #define TXN_TOPIC "__transaction_state"
 
 struct txn_table {
-    struct hashmap *txns;      /* by id: struct txn */
-    struct list ending;        /* struct txn that get markers when the decision is in the log */
-    struct shard_timer expiry; /* of unused ids */
+    struct hashmap *txns;      /* struct txn, by transactional id */
+    struct list ending;        /* struct txn whose markers are sent once the decision is committed */
+    struct shard_timer expiry; /* expires unused ids */
 };
 
 static inline struct txn_table *txn_table(const struct shard *shard)
@@ -22,27 +22,27 @@ static inline struct txn_table *txn_table(const struct shard *shard)
     return shard->state;
 }
 
-/* NULL: unknown. */
+/* Returns NULL if the id is unknown. */
 struct txn *txn_find(const struct shard *shard, struct str id);
-/* Makes it when it is missing.  NULL: out of memory. */
+/* Finds or creates the id. Returns NULL if out of memory. */
 struct txn *txn_get(struct shard *shard, struct str id);
 void txn_drop(struct shard *shard, struct txn *txn);
 
 enum txn_marking {
-    TXN_MARKED,       /* the marker is written, or not needed any more */
+    TXN_MARKED,       /* the marker is written, or no longer needed */
     TXN_MARK_PENDING, /* txn_marked will be called */
-    TXN_MARK_FAILED,  /* try again later */
-    TXN_MARK_FENCED,  /* there is a later coordinator: this one neither tries again nor completes */
+    TXN_MARK_FAILED,  /* retry later */
+    TXN_MARK_FENCED,  /* a newer coordinator exists, so this one neither retries nor completes */
 };
 
-/* What transactions need beside their own log: shard->env->context. */
+/* The services that transactions need beyond their own log, found at shard->env->context. */
 struct txn_context {
-    /* A new producer id.  False: there is none now; try again. */
+    /* Gets a new producer id. Returns false if none is available now; the caller retries later. */
     bool (*new_producer_id)(void *arg, int64_t *ret);
     /* Writes the marker of txn_id's transaction into a partition. */
     enum txn_marking (*mark)(void *arg, struct shard *shard, struct str txn_id, struct str topic,
                              int32_t index, const struct txn_marker *marker);
-    /* No more markers in this turn.  May be NULL. */
+    /* Called after the last marker of a turn. May be NULL. */
     void (*marks_end)(void *arg);
     void *arg;
 };

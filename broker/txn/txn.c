@@ -32,7 +32,7 @@ bool txn_state_exists(struct str name)
     return str_equal_text(name, "Dead") || str_equal_text(name, "PrepareEpochFence");
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct txn *txn_new(struct str id)
 {
@@ -121,7 +121,7 @@ void txn_write_tombstone(struct shard *shard, const struct txn *txn)
     shard_write(shard, TXN_RECORD, &transaction_log_key_schema, &key, NULL, 0, NULL);
 }
 
-/* A time or -1, small enough for a timeout to be added. */
+/* Returns true for -1, or a timestamp small enough that adding a timeout cannot overflow. */
 static bool is_time(int64_t ms)
 {
     return ms >= -1 && ms <= INT64_MAX / 2;
@@ -192,7 +192,7 @@ void txn_partitions_added(struct shard *shard, struct txn *txn, int16_t version)
 
 void txn_prepare(struct shard *shard, struct txn *txn, bool commit, int16_t version, int64_t next_producer_id)
 {
-    if (txn->state != TXN_ONGOING) /* nothing was written; since version 2 it may be aborted all the same */
+    if (txn->state != TXN_ONGOING) /* since version 2, an empty transaction may be aborted */
         txn->start_ms = shard_now_ms(shard);
     if (version >= TXN_VERSION_EPOCHS) {
         txn->last_epoch = txn->epoch;

@@ -1,6 +1,6 @@
-/* How many transactions are open, for whoever watches over the broker.
+/* Counts the open transactions, for monitoring.
  *
- * Thread: one that may block, and no shard's. */
+ * Threads: any thread that may block, except a shard's. */
 #ifndef PENSTOCK_BROKER_TXN_TXN_SNAPSHOT_H
 #define PENSTOCK_BROKER_TXN_TXN_SNAPSHOT_H
 
@@ -10,7 +10,7 @@ struct coordinator;
 
 struct open_txns {
     int64_t count;
-    int64_t oldest_ms; /* for how long; 0: there is none */
+    int64_t oldest_ms; /* age of the oldest; 0 if there is none */
 };
 
 struct open_txns txns_survey(struct coordinator *txns);
