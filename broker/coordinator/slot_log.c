@@ -114,7 +114,8 @@ static void commit_ended(struct mail *mail)
         slot->touched = true;
         break;
     case KAFKA_REQUEST_TIMED_OUT:
-        LOG_WARN("coordinator.commit", "topic=%s partition=%d reason=\"other replicas do not answer\"",
+        LOG_WARN("coordinator.commit",
+                 "topic=%s partition=%d reason=\"timed out waiting for the in-sync replicas\"",
                  slot->coordinator->settings.kind->topic, slot->partition);
         shard_give_up_answers(shard, commit->turn, KAFKA_COORDINATOR_NOT_AVAILABLE);
         slot->touched = true;

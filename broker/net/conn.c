@@ -163,7 +163,8 @@ static void make_room(struct loop_timer *timer)
 
         if (conn->closing || !gate_is_overrun(conn->context->gate))
             continue;
-        close_for(conn, CONN_FATE_LIMIT, "max.connections is exceeded, and this one was used least recently");
+        close_for(conn, CONN_FATE_LIMIT,
+                  "max.connections is exceeded, and this is the least recently used connection");
         loop_timer_start(loop, timer, OVERRUN_CHECK_MS);
         return;
     }
@@ -186,10 +187,11 @@ static void idle_check(struct loop_timer *timer)
             conn_check_muted(conn);
         else if (conn->unsent_since_us != 0 &&
                  now_us - conn->unsent_since_us > limits->send_stall_ms_max * 1000)
-            close_for(conn, CONN_FATE_SLOW, "the peer takes no bytes");
+            close_for(conn, CONN_FATE_SLOW, "the peer has read nothing for penstock.connection.stall.ms");
         else if (conn_hogs_frame_memory(conn, now_us))
             close_for(conn, CONN_FATE_SLOW,
-                      "a large frame comes too slowly while others wait for its memory");
+                      "a large request arrives too slowly while other connections wait for memory "
+                      "(queued.max.request.bytes)");
         else if (conn->slots_count == 0 && conn->starved_bytes == 0 &&
                  now_us - conn->active_us > limits->idle_ms_max * 1000)
             close_for(conn, CONN_FATE_IDLE, NULL);

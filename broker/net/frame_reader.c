@@ -191,10 +191,10 @@ static void keep_rest(struct conn *conn, const uint8_t *from, size_t length)
 static const char *guess_peer_protocol(const uint8_t *at)
 {
     if (memcmp(at, "GET ", 4) == 0 || memcmp(at, "POST", 4) == 0 || memcmp(at, "HEAD", 4) == 0)
-        return "the peer speaks HTTP, this port speaks Kafka's protocol";
+        return "the peer sent HTTP, but this port serves the Kafka protocol";
     if (at[0] == 0x16 && at[1] == 0x03)
-        return "the peer starts TLS, this listener is PLAINTEXT";
-    return "frame length negative or over socket.request.max.bytes";
+        return "the peer starts TLS, but this listener does not use TLS";
+    return "the request length is negative or exceeds socket.request.max.bytes";
 }
 
 static void refuse_length(struct conn *conn, const uint8_t *at)
@@ -206,7 +206,8 @@ static void refuse_length(struct conn *conn, const uint8_t *at)
     if (conn->frame_bytes_max >= limits->frame_bytes_max)
         conn_close(conn, guess_peer_protocol(at));
     else if (length > conn->frame_bytes_max && length <= limits->frame_bytes_max)
-        conn_end(conn, limits->login_delay_ms, "frame over sasl.server.max.receive.size before the login");
+        conn_end(conn, limits->login_delay_ms,
+                 "a request before authentication exceeds sasl.server.max.receive.size");
     else
         conn_end(conn, limits->login_delay_ms, guess_peer_protocol(at));
 }

@@ -128,11 +128,12 @@ static void check_peers(struct loop_timer *timer)
         int64_t taken_us = now_us - handshake->begun_us;
 
         if (taken_us > handshaker->all->peer_us_max)
-            fail(handshake, STR_LITERAL("the handshake takes too long"));
+            fail(handshake, STR_LITERAL("the TLS handshake timed out"));
         else if (!crowded || taken_us <= SILENCE_MS_MAX * 1000)
             break;
         else if (peer_is_silent(handshake))
-            fail(handshake, STR_LITERAL("too many handshakes at once, and this peer is silent"));
+            fail(handshake,
+                 STR_LITERAL("too many TLS handshakes are in progress, and this peer has stopped sending"));
     }
     if (!list_is_empty(&handshaker->open))
         loop_timer_start(handshaker->loop, timer, CHECK_MS);

@@ -161,7 +161,7 @@ void conn_slot_send(struct response_slot *slot, struct buf *bytes, const struct 
     for (unsigned i = 0; i < slice_count; i++)
         length += slot->slices[i].length_bytes;
     if (length > INT32_MAX) {
-        conn_close(conn, "response larger than a frame can be");
+        conn_close(conn, "the response exceeds the protocol's limit of 2 GiB");
         length = 0;
     }
     store_be32(slot->prefix, (uint32_t)length);
@@ -382,7 +382,7 @@ static enum send_result send_slice(struct conn *conn, struct response_slot *slot
     if (sent < 0)
         return send_refused(conn);
     if (sent == 0) {
-        conn_close(conn, "a segment file is shorter than it was");
+        conn_close(conn, "a segment file was truncated while it was being sent");
         return SEND_PAUSE;
     }
     conn->blocked = false;

@@ -156,10 +156,11 @@ static void take_role(struct partition *partition, enum replication_turn turn, s
     struct replication *replication = &partition->replication;
 
     if (turn == TURN_FAILED)
-        LOG_ERROR("partition.failed",
-                  "topic=%s partition=%d reason=\"out of memory, or more than %d replicas\" effect=\"it is "
-                  "neither led nor followed here\"",
-                  partition->topic, partition->index, REPLICAS_MAX);
+        LOG_ERROR(
+            "partition.failed",
+            "topic=%s partition=%d reason=\"out of memory, or more than %d replicas\" effect=\"this broker "
+            "neither leads nor follows the partition\"",
+            partition->topic, partition->index, REPLICAS_MAX);
     if (turn == TURN_NONE || log == NULL)
         return;
     if (turn == TURN_LEADS)

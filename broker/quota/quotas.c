@@ -142,7 +142,8 @@ void quotas_follow(void *arg, const struct metadata_image *image, const struct m
     atomic_fetch_add(&quotas->generation, 1);
     pthread_mutex_unlock(&quotas->lock);
     if (!done)
-        LOG_ERROR("quotas.change", "reason=\"out of memory: some quotas do not hold until a restart\"");
+        LOG_ERROR("quotas.change",
+                  "reason=\"out of memory: some quotas are not enforced until the broker restarts\"");
     arena_free(arena);
 }
 

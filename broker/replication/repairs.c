@@ -327,7 +327,7 @@ static enum pst_status take_repair_response(struct repairs *repairs)
 
     if (repairs->frame != NULL) {
         status = log_repair_add(repairs->repair, repairs->records.at, repairs->records.length);
-        repairs->refusal = "the other replica's copy is damaged too, or of another leader epoch";
+        repairs->refusal = "the other replica's copy is also damaged, or has a different leader epoch";
         frame_ref_drop(repairs->frame);
         repairs->frame = NULL;
     }

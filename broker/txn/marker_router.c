@@ -130,8 +130,9 @@ static enum txn_marking marking_of(enum append_outcome outcome)
 static const char *why_not_written(enum txn_marking marking)
 {
     if (marking == TXN_MARK_FENCED)
-        return "a later coordinator has written to the partition, and has to end this transaction";
-    return marking == TXN_MARKED ? "the producer has gone on" : "it cannot be written now";
+        return "a newer coordinator has written to the partition and will end this transaction";
+    return marking == TXN_MARKED ? "the producer already has a newer epoch"
+                                 : "the marker cannot be written now and will be retried";
 }
 
 /* Any thread. */

@@ -192,7 +192,7 @@ def a_peer_that_takes_nothing_is_closed():
         assert client.produce("t", batch([os.urandom(900000)]))[0] == 0
     part = struct.pack(">iqi", 0, 0, 50 << 20)
     deaf.send(1, 4, struct.pack(">iiiib", -1, 0, 1, 50 << 20, 0) + array([string("t") + array([part])]))
-    wait_for(lambda: "the peer takes no bytes" in broker.text(), "the end of a connection that stalls", 60)
+    wait_for(lambda: "the peer has read nothing" in broker.text(), "the end of a connection that stalls", 60)
     assert is_served(client)
     broker.stop()
 
@@ -209,7 +209,7 @@ def large_frames_wait_for_memory_on_every_loop():
         answers = list(pool.map(lambda peer: peer.produce("t", data), peers))
     assert sorted(answers) == [(0, offset) for offset in range(len(peers))], answers
     assert all(hangs_up(hog) for hog in hogs)
-    assert "while others wait for its memory" in broker.text()
+    assert "while other connections wait for memory" in broker.text()
     broker.stop()
 
 
