@@ -41,6 +41,7 @@ void bucket_add(struct bucket *bucket, double amount, int64_t now_ms);
 bool bucket_take(struct bucket *bucket, double limit, double cost, bool strict, int64_t now_ms,
                  int32_t *ret_wait_ms);
 
+/* Only tests call this. */
 size_t buckets_count(struct buckets *buckets);
 
 #endif

@@ -29,7 +29,7 @@ struct proposed {
     struct uuid topic_id;
     int32_t index;
     struct isr_proposal proposal;
-    bool answered;
+    bool has_response;
     int16_t error;
     struct isr_committed committed;
 };
@@ -169,7 +169,7 @@ static void take_proposed(struct isr_changes *changes, const struct proposed *pr
 {
     struct partition *partition;
 
-    if (!proposed->answered) {
+    if (!proposed->has_response) {
         want(changes, &proposed->topic_id, proposed->index);
         return;
     }
@@ -225,7 +225,7 @@ static struct proposed *find_proposed(struct isr_changes *changes, const struct 
         unsigned at = (changes->after_found + i) % changes->count;
         struct proposed *proposed = &changes->proposed[at];
 
-        if (proposed->answered || proposed->index != index || !uuid_equal(&proposed->topic_id, topic_id))
+        if (proposed->has_response || proposed->index != index || !uuid_equal(&proposed->topic_id, topic_id))
             continue;
         changes->after_found = at + 1;
         return proposed;
@@ -252,7 +252,7 @@ static void keep_committed(struct isr_changes *changes, struct proposed *propose
                                                  .isr = isr,
                                                  .isr_count = data->isr_count};
     /* NOT_CONTROLLER means that this broker's epochs are ahead of that controller's. */
-    proposed->answered = data->error_code != KAFKA_NOT_CONTROLLER;
+    proposed->has_response = data->error_code != KAFKA_NOT_CONTROLLER;
 }
 
 /* Returns true if a proposal was rejected or got no response. It may be queued again at once, so the
@@ -260,16 +260,16 @@ static void keep_committed(struct isr_changes *changes, struct proposed *propose
 static bool is_to_pause(const struct isr_changes *changes)
 {
     for (unsigned i = 0; i < changes->count; i++) {
-        if (!changes->proposed[i].answered || changes->proposed[i].error != KAFKA_NONE)
+        if (!changes->proposed[i].has_response || changes->proposed[i].error != KAFKA_NONE)
             return true;
     }
     return false;
 }
 
-static void isr_answered(struct peer_request *request, link_err_t error, const char *text, const void *answer)
+static void isr_answered(struct peer_request *request, link_err_t error, const char *text, const void *body)
 {
     struct isr_changes *changes = CONTAINER_OF(request, struct isr_changes, request);
-    const struct alter_partition_response *response = answer;
+    const struct alter_partition_response *response = body;
     bool has_failed = error != LINK_ERR_NONE || response->error_code != KAFKA_NONE;
 
     if (atomic_load(&changes->fetching->stopping))

@@ -318,22 +318,22 @@ static void go_on_with_line(struct txn_line *line, int16_t error)
 
 /* Runs on the peers' thread. */
 static void questions_answered(struct peer_request *request, link_err_t code, const char *text,
-                               const void *response)
+                               const void *body)
 {
     struct txn_line *line = CONTAINER_OF(request, struct txn_line, request);
-    const struct add_partitions_to_txn_response *answer = response;
+    const struct add_partitions_to_txn_response *response = body;
     int16_t error = KAFKA_NONE;
 
     if (code != 0) {
         LOG_WARN("txn.ask", "coordinator=%d reason=\"%s\"", line->broker_id, text);
         error = KAFKA_NETWORK_EXCEPTION;
-    } else if (answer->error_code != KAFKA_NONE) {
+    } else if (response->error_code != KAFKA_NONE) {
         LOG_ERROR("txn.ask", "coordinator=%d reason=%s", line->broker_id,
-                  kafka_error_name(answer->error_code));
-        error = answer->error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED ? KAFKA_INVALID_TXN_STATE
-                                                                         : answer->error_code;
+                  kafka_error_name(response->error_code));
+        error = response->error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED ? KAFKA_INVALID_TXN_STATE
+                                                                           : response->error_code;
     }
-    answer_sent(line, answer, error);
+    answer_sent(line, response, error);
     /* LINK_ERR_CLOSED means that the broker is stopping. */
     go_on_with_line(line, code == LINK_ERR_CLOSED ? error : KAFKA_NONE);
 }

@@ -107,7 +107,7 @@ static enum txn_marking mark_elsewhere(struct errand *errand, int32_t leader)
     errand->posted = (struct posted_marker){.topic = errand->marked.topic,
                                             .index = errand->marked.index,
                                             .marker = errand->marked.marker,
-                                            .answered = marker_answered};
+                                            .done = marker_answered};
     marker_post_add(&errand->outside->post, leader, &errand->posted);
     return TXN_MARK_PENDING;
 }

@@ -113,7 +113,7 @@ static void end_parcel(struct parcel *parcel, const struct write_txn_markers_res
         struct posted_marker *posted = CONTAINER_OF(parcel->markers.next, struct posted_marker, link);
 
         list_remove(&posted->link);
-        posted->answered(posted, response == NULL ? error : error_in_answer(response, posted, &at));
+        posted->done(posted, response == NULL ? error : error_in_answer(response, posted, &at));
     }
     arena_free(parcel->arena);
     free(parcel);
@@ -159,7 +159,7 @@ void marker_post_add(struct marker_post *post, int32_t broker_id, struct posted_
     struct parcel *parcel = parcel_to(post, broker_id);
 
     if (parcel == NULL) {
-        posted->answered(posted, KAFKA_UNKNOWN_SERVER_ERROR);
+        posted->done(posted, KAFKA_UNKNOWN_SERVER_ERROR);
         return;
     }
     list_push_back(&parcel->markers, &posted->link);

@@ -11,14 +11,14 @@
 
 struct peers;
 
-/* The owner embeds it, and keeps it and the topic name until the callback. */
+/* The owner embeds it, and keeps it and the topic name until `done`. */
 struct posted_marker {
     struct str topic;
     int32_t index;
     struct txn_marker marker;
     /* Reports the leader's result: KAFKA_NONE once the whole ISR has the marker. Runs on the peers' thread
      * or the caller's. */
-    void (*answered)(struct posted_marker *posted, int16_t error);
+    void (*done)(struct posted_marker *posted, int16_t error);
     struct list link; /* private */
 };
 

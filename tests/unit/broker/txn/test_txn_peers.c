@@ -97,7 +97,7 @@ static void post(struct marker_post *to, int32_t broker, struct told *told, int6
                                                 .coordinator_epoch = 7,
                                                 .version = 2,
                                                 .commit = producer % 2 == 0},
-                                     .answered = note_marker}};
+                                     .done = note_marker}};
     marker_post_add(to, broker, &told->posted);
 }
 
