@@ -1,4 +1,4 @@
-"""What administrators ask for: release upgrades, groups deleted, settings of groups that are only kept, topics by the thousand."""
+"""Admin requests: release upgrades, group deletion, group configs that are only stored, and many topics at once."""
 from messages import ask, encode
 from penstock import *
 
@@ -12,7 +12,7 @@ def features(client, *wanted):
 
 
 def a_release_is_finalized_as_a_whole():
-    """What `kafka-features upgrade --release-version 4.3` sends."""
+    """Sends the same request as `kafka-features upgrade --release-version 4.3`."""
     client = broker.client()
     release = [("metadata.version", 30), ("kraft.version", 1), ("transaction.version", 2), ("group.version", 1),
                ("eligible.leader.replicas.version", 1), ("share.version", 1), ("streams.version", 1)]
@@ -22,7 +22,7 @@ def a_release_is_finalized_as_a_whole():
     broker.restart()
 
 
-def a_group_named_twice_is_deleted_and_answered_once():
+def a_group_named_twice_is_deleted_and_reported_once():
     client = broker.client()
     assert client.create_topic("t")[0] == 0
     wait_for(lambda: ask(client, "FindCoordinator", 4, {"keyType": 0, "coordinatorKeys": ["g"]})
@@ -39,7 +39,7 @@ def alter(client, name, value):
         {"name": name, "configOperation": 0, "value": value}]}]})["responses"][0]["errorCode"]
 
 
-def settings_of_share_groups_are_kept():
+def share_group_configs_are_stored():
     client = broker.client()
     assert alter(client, "share.auto.offset.reset", "earliest") == NONE
     assert alter(client, "share.auto.offset.reset", "first") == INVALID_CONFIG
@@ -52,8 +52,8 @@ def settings_of_share_groups_are_kept():
     assert own == {"share.auto.offset.reset": "earliest", "streams.num.standby.replicas": "1"}, own
 
 
-def many_topics_are_made_while_others_are_served():
-    """Both requests are there when the daemon goes on, the large one first; its log tells what was done when."""
+def many_topics_are_created_while_others_are_served():
+    """Both requests are waiting when the daemon resumes, the large one first. The metadata log shows the order of work."""
     many, other = broker.client(120), broker.client(120)
     names = ["many-%03d" % i for i in range(300)]
     topic = lambda name: {"name": name, "numPartitions": 1, "replicationFactor": 1}
@@ -66,11 +66,11 @@ def many_topics_are_made_while_others_are_served():
     with open(os.path.join(broker.dir, "__cluster_metadata-0", "%020d.log" % 0), "rb") as file:
         log = file.read()
     assert 0 < log.index(b"between") < log.index(names[-1].encode())
-    answer = ask(many, "DeleteTopics", 5, {"timeoutMs": 99000, "topicNames": names})["responses"]
-    assert [result["name"] for result in answer if result["errorCode"] == NONE] == names
+    results = ask(many, "DeleteTopics", 5, {"timeoutMs": 99000, "topicNames": names})["responses"]
+    assert [result["name"] for result in results if result["errorCode"] == NONE] == names
 
 
-def a_topic_with_many_partitions_is_made_while_others_are_served():
+def a_topic_with_many_partitions_is_created_while_others_are_served():
     many, other = broker.client(120), broker.client(120)
     assert many.api_versions() and other.api_versions()
     os.kill(broker.process.pid, signal.SIGSTOP)
@@ -79,12 +79,12 @@ def a_topic_with_many_partitions_is_made_while_others_are_served():
             {"name": name, "numPartitions": count, "replicationFactor": 1}]}))
     os.kill(broker.process.pid, signal.SIGCONT)
     assert other.receive() and many.receive()
-    assert many.produce("wide", batch([b"x"]), partition=1499) == (0, 0), "all partitions are there when that is answered"
+    assert many.produce("wide", batch([b"x"]), partition=1499) == (0, 0), "all partitions exist when the response is sent"
     made = [os.stat(os.path.join(broker.dir, name, "partition.metadata")).st_mtime_ns for name in ("narrow-0", "wide-1499")]
     assert made == sorted(made), made
 
 
 broker = Broker().start()
-run(a_release_is_finalized_as_a_whole, a_group_named_twice_is_deleted_and_answered_once, settings_of_share_groups_are_kept,
-    many_topics_are_made_while_others_are_served, a_topic_with_many_partitions_is_made_while_others_are_served)
+run(a_release_is_finalized_as_a_whole, a_group_named_twice_is_deleted_and_reported_once, share_group_configs_are_stored,
+    many_topics_are_created_while_others_are_served, a_topic_with_many_partitions_is_created_while_others_are_served)
 broker.stop()

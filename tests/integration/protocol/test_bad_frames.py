@@ -1,4 +1,4 @@
-"""What a port open to the world gets to see: garbage, half requests, other protocols, peers that are slow or never read."""
+"""Bad input on an open port: garbage, partial requests, other protocols, and peers that are slow or never read."""
 import select
 from messages import MESSAGES, encode
 from penstock import *
@@ -8,8 +8,8 @@ frame = lambda payload: struct.pack(">i", len(payload)) + payload
 MB = 1 << 20
 
 
-def answer_or_close(client):
-    """The next answer's bytes, or None when the broker hangs up."""
+def response_or_close(client):
+    """Returns the bytes of the next response, or None if the broker closes the connection."""
     try:
         return client.receive()[1].data
     except Closed:
@@ -35,24 +35,24 @@ GARBAGE = [
     ("an unknown API", frame(HEADER(4242, 0)), "unknown api key"),
     ("API -1", frame(HEADER(-1, 0)), "unknown api key"),
     ("an API between brokers", frame(HEADER(4, 0)), "unknown api key"),
-    ("a version to come", frame(HEADER(3, 99)), "too new"),
-    ("a version of old", frame(HEADER(1, 0)), "too old"),
+    ("a future version", frame(HEADER(3, 99)), "too new"),
+    ("a removed version", frame(HEADER(1, 0)), "too old"),
     ("a count of two billion", frame(HEADER(3, 1) + struct.pack(">i", 2000000000)), "body"),
 ]
 
 
-def garbage_closes_its_connection_with_one_line():
+def garbage_closes_its_connection_with_one_log_line():
     for title, data, reason in GARBAGE:
         since = len(broker.text())
         client = broker.client()
         client.send_raw(data)
-        assert answer_or_close(client) is None, title
+        assert response_or_close(client) is None, title
         lines = wait_for(lambda: lines_about(client, since), "a line about " + title)
         assert len(lines) == 1 and "WARN" in lines[0] and reason in lines[0], (title, lines)
         client.close()
 
 
-def a_request_cut_at_any_byte_is_refused():
+def a_request_truncated_at_any_byte_is_refused():
     served = broker.client().api_versions()
     names = {int(m.key): m.name for m in MESSAGES.values() if m.kind == "request"}
     produce = {"acks": 1, "timeoutMs": 9, "topicData": [{"name": "cut", "partitionData": [
@@ -64,7 +64,7 @@ def a_request_cut_at_any_byte_is_refused():
             for length in range(len(whole)):
                 client = broker.client()
                 client.send_raw(frame(whole[:length]))
-                assert answer_or_close(client) is None, (names[key], version, length)
+                assert response_or_close(client) is None, (names[key], version, length)
                 client.close()
 
 
@@ -84,7 +84,7 @@ def a_peer_that_dies_at_any_byte_leaves_nothing():
     assert client.read_all("cut") == [b"first"]
 
 
-def slow_peers_hold_up_nobody():
+def slow_peers_do_not_delay_others():
     slow = [broker.client(60) for _ in range(100)]
     whole = slow[0].frame(0, 3, slow[0].produce_body("slow", batch([b"drop by drop"])))
     client = broker.client()
@@ -110,7 +110,7 @@ def a_length_alone_takes_no_memory():
 
 
 def peers_that_never_read_are_bounded():
-    """They ask for much, in answers from files and in answers from memory, and take nothing."""
+    """The peers request large responses, both from files and from memory, and read nothing."""
     client = broker.client()
     data = batch([os.urandom(900000)])
     for _ in range(20):
@@ -119,23 +119,23 @@ def peers_that_never_read_are_bounded():
     files = struct.pack(">iiiib", -1, 0, 1, 50 * MB, 0) + array([string("much") + array([struct.pack(">iqi", 0, 0,
                                                                                                     50 * MB)])])
     memory = array([string("none-%d" % i) for i in range(2000)])
-    questions = {}
+    requests = {}
     for key, version, body in ((1, 4, files), (1, 4, files), (3, 1, memory), (3, 1, memory)):
         peer = broker.client()
         peer.socket.setblocking(False)
-        questions[peer.socket] = peer.frame(key, version, body) * 10
-    left = dict(questions)
+        requests[peer.socket] = peer.frame(key, version, body) * 10
+    left = dict(requests)
     while True:
         willing = select.select([], list(left), [], 1)[1]
         if not willing:
-            break  # the broker reads no more of them
+            break  # the broker has stopped reading from them
         for peer in willing:
-            left[peer] = (left[peer] or questions[peer])[peer.send(left[peer] or questions[peer]):]
+            left[peer] = (left[peer] or requests[peer])[peer.send(left[peer] or requests[peer]):]
     for _ in range(20):
         assert client.fetch("much", 5, max_bytes=MB)[0] == 0
     grown = broker.rss_kb() - before
     assert grown < 150000 or is_sanitized(), "%d kB for four peers that do not read" % grown
-    for peer in questions:
+    for peer in requests:
         peer.close()
 
 
@@ -143,7 +143,7 @@ broker = Broker(settings=["auto.create.topics.enable=false"]).start()
 setup = broker.client()
 for topic in ("first", "cut", "slow", "much"):
     assert setup.create_topic(topic)[0] == 0
-run(garbage_closes_its_connection_with_one_line, a_request_cut_at_any_byte_is_refused,
-    a_peer_that_dies_at_any_byte_leaves_nothing, slow_peers_hold_up_nobody, a_length_alone_takes_no_memory,
+run(garbage_closes_its_connection_with_one_log_line, a_request_truncated_at_any_byte_is_refused,
+    a_peer_that_dies_at_any_byte_leaves_nothing, slow_peers_do_not_delay_others, a_length_alone_takes_no_memory,
     peers_that_never_read_are_bounded)
 broker.stop()

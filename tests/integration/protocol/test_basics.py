@@ -1,4 +1,4 @@
-"""Create, produce, fetch, restart: the life of a message through a real daemon."""
+"""Create, produce, fetch and restart against a real daemon."""
 import os, subprocess, time
 from transactions import *
 
@@ -14,7 +14,7 @@ def api_versions_lists_what_is_served():
         assert key in served, key
 
 
-def an_unknown_api_versions_version_is_answered_in_version_0():
+def an_unknown_api_versions_version_gets_a_version_0_response():
     other = broker.client()
     r = other.call(18, 99, b"anything at all")
     assert r.take("h") == 35
@@ -34,13 +34,13 @@ def topics_are_created_and_refused_with_kafkas_codes():
     assert error == 40 and "cleanup.policy" in text, text
 
 
-def bytes_behind_a_request_are_passed_over():
-    # what librdkafka sends for the metadata of all topics: four zero bytes where the count of version 12 takes one
+def bytes_after_a_request_are_ignored():
+    # To request all topics, librdkafka sends four zero bytes where the count in version 12 takes one.
     r = client.call(3, 12, b"\0" + b"\0\0\0\0" + b"\0\0\0")  # header tags; null topics; two flags, tags
     assert r.take("b") == 0 and r.take("i") == 0 and r.take("b") == 2  # header tags, throttle time, one broker
 
 
-def what_is_produced_is_fetched():
+def produced_records_are_fetched():
     assert client.produce("first", batch([b"one", b"two"])) == (0, 0)
     assert client.produce("first", batch([b"three"]), acks=1) == (0, 2)
     error, high_watermark, data = client.fetch("first", 0)
@@ -81,7 +81,7 @@ def offsets_are_found_by_time():
     assert client.list_offset("timed", now + 1000000) == (0, -1, -1)
 
 
-def the_beginning_is_named_with_the_epoch_of_its_first_record():
+def the_earliest_offset_has_the_epoch_of_the_first_record():
     global broker, client
     earliest = lambda topic: (lambda found: (found["offset"], found["leaderEpoch"]))(ask(client, "ListOffsets", 4, {
         "replicaId": -1, "topics": [{"name": topic, "partitions": [
@@ -89,38 +89,38 @@ def the_beginning_is_named_with_the_epoch_of_its_first_record():
     assert client.create_topic("epochs")[0] == 0 and client.create_topic("empty")[0] == 0
     assert client.produce("epochs", batch([b"x"]))[0] == 0
     broker.kill()
-    client = broker.start().client()  # which begins another epoch
+    client = broker.start().client()  # starts a new leader epoch
     assert client.produce("epochs", batch([b"y"]))[0] == 0
     assert earliest("epochs") == (0, 0)
     assert earliest("empty")[0] == 0 and earliest("empty")[1] >= 0
 
 
-def a_time_that_is_not_committed_yet_is_not_found():
+def an_uncommitted_timestamp_is_not_found():
     assert client.create_topic("open")[0] == 0
     assert client.produce("open", batch([b"earlier"], timestamp=1000))[0] == 0
     assert Producer(client, "open").send("open", [b"uncommitted"])[0] == 0
     find = lambda committed, timestamp: ask(client, "ListOffsets", 7, {
         "replicaId": -1, "isolationLevel": int(committed),
         "topics": [{"name": "open", "partitions": [{"partitionIndex": 0, "timestamp": timestamp}]}]})["topics"][0]["partitions"][0]["offset"]
-    for timestamp in 2000, -3:  # -3: the record with the largest one
+    for timestamp in 2000, -3:  # -3 finds the record with the largest timestamp
         assert (find(False, timestamp), find(True, timestamp)) == (1, -1)
 
 
 def a_batch_with_the_brokers_timestamp_type_is_refused_record_by_record():
-    """The words are Kafka's: its clients show them."""
+    """The messages must equal Kafka's, because clients show them."""
     assert client.create_topic("stamped", configs=[("message.timestamp.type", "LogAppendTime")])[0] == 0
     data = batch([b"one", b"three"], timestamp=5, attributes=LOG_APPEND_TIME, keys=[None, b"k"])
-    answer = ask(client, "Produce", 12, {"acks": -1, "timeoutMs": 3000, "topicData": [
+    response = ask(client, "Produce", 12, {"acks": -1, "timeoutMs": 3000, "topicData": [
         {"name": "stamped", "partitionData": [{"index": 0, "records": data}]}]})["responses"][0]["partitionResponses"][0]
-    assert (answer["errorCode"], answer["errorMessage"]) == (
+    assert (response["errorCode"], response["errorMessage"]) == (
         32, "One or more records have been rejected due to invalid timestamp")
-    assert [(e["batchIndex"], e["batchIndexErrorMessage"]) for e in answer["recordErrors"]] == [
+    assert [(e["batchIndex"], e["batchIndexErrorMessage"]) for e in response["recordErrors"]] == [
         (i, "Invalid timestamp type in message DefaultRecord(offset=%d, timestamp=5, key=%d bytes, value=%d bytes). "
             "Producer should not set timestamp type to LogAppendTime." % (i, key, value))
         for i, key, value in ((0, 0, 3), (1, 1, 5))]
 
 
-def idempotent_retries_are_answered_with_the_first_offset():
+def idempotent_retries_get_the_first_offset():
     producer_id, epoch = client.init_producer_id()
     assert client.create_topic("once")[0] == 0
     data = [batch([b"a%d" % i], producer=(producer_id, epoch, i)) for i in range(3)]
@@ -194,13 +194,13 @@ def bad_options_are_refused_with_what_was_expected():
     assert result.returncode == 0 and "did you mean 'num.partitions'" in result.stderr, result.stderr
 
 
-run(api_versions_lists_what_is_served, an_unknown_api_versions_version_is_answered_in_version_0,
+run(api_versions_lists_what_is_served, an_unknown_api_versions_version_gets_a_version_0_response,
     topics_are_created_and_refused_with_kafkas_codes,
-    bytes_behind_a_request_are_passed_over, what_is_produced_is_fetched, acks_0_is_silent_and_visible,
+    bytes_after_a_request_are_ignored, produced_records_are_fetched, acks_0_is_silent_and_visible,
     a_fetch_waits_for_data, offsets_are_found_by_time,
-    the_beginning_is_named_with_the_epoch_of_its_first_record,
-    a_time_that_is_not_committed_yet_is_not_found, a_batch_with_the_brokers_timestamp_type_is_refused_record_by_record,
-    idempotent_retries_are_answered_with_the_first_offset,
+    the_earliest_offset_has_the_epoch_of_the_first_record,
+    an_uncommitted_timestamp_is_not_found, a_batch_with_the_brokers_timestamp_type_is_refused_record_by_record,
+    idempotent_retries_get_the_first_offset,
     a_large_backlog_is_read_back_whole, a_clean_restart_keeps_everything,
     a_killed_broker_keeps_what_it_acknowledged, a_deleted_topic_is_gone_and_its_name_free,
     a_port_in_use_is_refused_with_advice, a_data_directory_in_use_is_refused,

@@ -1,10 +1,10 @@
-"""Many connections, too many, idle ones: each bound holds, and the broker goes on serving."""
+"""Many, too many and idle connections: each limit holds, and the broker keeps serving."""
 import resource, select
 from concurrent.futures import ThreadPoolExecutor
 from messages import ask
 from penstock import *
 
-IDLE_KB = 4  # of memory a connection may take that says nothing
+IDLE_KB = 4  # the memory that an idle connection may use
 
 
 def hangs_up(client, seconds=60):
@@ -34,7 +34,7 @@ def five_thousand_idle_connections_cost_little():
     assert client.create_topic("t")[0] == 0
     before = broker.rss_kb()
     idle = [broker.client(60) for _ in range(count)]
-    for peer in idle:  # each has been served once, as clients are before they fall silent
+    for peer in idle:  # like real clients, each sends one request before it goes idle
         peer.send(18, 0, b"")
     for peer in idle:
         peer.receive()
@@ -62,7 +62,7 @@ def peers_leave_descriptors_to_files():
     assert client.produce("another", batch([b"v"])) == (0, 0)
     for peer in served:
         peer.close()
-    wait_for(lambda: is_served(broker.client(60)), "descriptors that were given back", 60)
+    wait_for(lambda: is_served(broker.client(60)), "freed descriptors", 60)
     assert "open files" in broker.text() and "offline" not in broker.text()
     broker.stop()
 
@@ -87,9 +87,9 @@ TWO_LISTENERS = ["listeners=PLAINTEXT://127.0.0.1:0,BROKERS://127.0.0.1:0", "int
 
 def alter(client, name, value):
     change = {"name": name, "value": value, "configOperation": 0}
-    answer = ask(client, "IncrementalAlterConfigs", 1, {"resources": [
+    response = ask(client, "IncrementalAlterConfigs", 1, {"resources": [
         {"resourceType": 4, "resourceName": "", "configs": [change]}]})["responses"][0]
-    assert answer["errorCode"] == 0, answer
+    assert response["errorCode"] == 0, response
 
 
 def an_address_has_its_limit_over_all_listeners():
@@ -104,7 +104,7 @@ def an_address_has_its_limit_over_all_listeners():
     assert is_served(Client(ports[1], 60, "127.0.0.2")) and is_served(one)
     assert not is_served(Client(ports[1], 60, "127.0.0.3"))
     one.close()
-    wait_for(lambda: is_served(Client(ports[1], 60, "127.0.0.3")), "a place for another one")
+    wait_for(lambda: is_served(Client(ports[1], 60, "127.0.0.3")), "room for another connection")
     assert "host=127.0.0.2" in broker.text()
     broker.stop()
 
@@ -115,7 +115,7 @@ def clients_make_room_for_brokers():
     for _ in range(4):
         peers.append(broker.client())
         assert is_served(peers[-1])
-    assert is_served(peers[0])  # the second is the one that was used least recently
+    assert is_served(peers[0])  # now the second is the least recently used
     late = broker.client(60)
     late.send(18, 0, b"")
     assert is_served(other := Client(broker.port_of("BROKERS"), 60))
@@ -127,7 +127,7 @@ def clients_make_room_for_brokers():
     broker.stop()
 
 
-def a_listener_may_take_nobody():
+def a_listener_may_have_a_limit_of_zero():
     broker = Broker("closed", settings=TWO_LISTENERS + ["listener.name.brokers.max.connections=0"]).start()
     late = Client(broker.port_of("BROKERS"), 60)
     late.send(18, 0, b"")
@@ -135,7 +135,7 @@ def a_listener_may_take_nobody():
     broker.stop()
 
 
-def new_connections_come_at_their_rate():
+def new_connections_are_rate_limited():
     broker = Broker("rate", settings=["max.connection.creation.rate=2"]).start()
     started = time.monotonic()
     assert all(is_served(broker.client(60)) for _ in range(23))  # ten seconds' worth at once, then two a second
@@ -158,12 +158,12 @@ def addresses_with_a_quota_are_held_and_closed():
 
 
 def wait_for_nothing(client, topic, milliseconds):
-    """Sends a fetch that is answered after so long, because no data ever comes."""
+    """Sends a fetch that waits for the whole time, because no data arrives."""
     part = struct.pack(">iqi", 0, 0, 1 << 20)
     client.send(1, 4, struct.pack(">iiiib", -1, milliseconds, 1, 50 << 20, 0) + array([string(topic) + array([part])]))
 
 
-def silence_ends_a_connection_and_waiting_does_not():
+def an_idle_connection_is_closed_and_a_waiting_one_is_not():
     broker = Broker("idle", settings=["connections.max.idle.ms=1000"]).start()
     silent, half, waiting = broker.client(60), broker.client(60), broker.client(60)
     assert waiting.create_topic("t")[0] == 0
@@ -174,17 +174,17 @@ def silence_ends_a_connection_and_waiting_does_not():
     broker.stop()
 
 
-def silence_may_last_for_ever():
+def the_idle_timeout_can_be_disabled():
     broker = Broker("patient", settings=["connections.max.idle.ms=-1"]).start()
     silent, waiting = broker.client(60), broker.client(60)
     assert waiting.create_topic("t")[0] == 0
-    wait_for_nothing(waiting, "t", 2500)  # idle connections are looked for every second
+    wait_for_nothing(waiting, "t", 2500)  # the idle check runs once a second
     assert waiting.receive()[1].take("i") == 0
     assert is_served(silent)
     broker.stop()
 
 
-def a_peer_that_takes_nothing_is_closed():
+def a_peer_that_reads_nothing_is_closed():
     broker = Broker("stalled", settings=["penstock.connection.stall.ms=1000"]).start()
     client, deaf = broker.client(60), broker.client(60)
     assert client.create_topic("t")[0] == 0
@@ -200,21 +200,21 @@ def a_peer_that_takes_nothing_is_closed():
 def large_frames_wait_for_memory_on_every_loop():
     """Two peers hold all of queued.max.request.bytes, one after the other, for as long as a connection may be idle."""
     broker = Broker("short", settings=["queued.max.request.bytes=1000000", "connections.max.idle.ms=3000", "num.network.threads=2"]).start()
-    hogs, peers = [broker.client(60) for _ in range(2)], [broker.client(60) for _ in range(6)]  # on both loops in turn
+    hogs, peers = [broker.client(60) for _ in range(2)], [broker.client(60) for _ in range(6)]  # spread over both loops
     assert peers[0].create_topic("t")[0] == 0
     for hog in hogs:
         hog.send_raw(struct.pack(">i", 50000000) + bytes(300000))
-    data = batch([bytes(400000)])  # once there is memory the sockets have all of it
+    data = batch([bytes(400000)])  # fits in the socket buffers while it waits for memory
     with ThreadPoolExecutor(len(peers)) as pool:
-        answers = list(pool.map(lambda peer: peer.produce("t", data), peers))
-    assert sorted(answers) == [(0, offset) for offset in range(len(peers))], answers
+        responses = list(pool.map(lambda peer: peer.produce("t", data), peers))
+    assert sorted(responses) == [(0, offset) for offset in range(len(peers))], responses
     assert all(hangs_up(hog) for hog in hogs)
     assert "while other connections wait for memory" in broker.text()
     broker.stop()
 
 
-def memory_comes_back():
-    """Of frames that were half sent by peers that are gone."""
+def frame_memory_is_returned():
+    """The memory of partial frames is returned after their peers disconnect."""
     broker = Broker("frames").start()
     assert is_served(broker.client())
     before = broker.rss_kb()
@@ -225,12 +225,12 @@ def memory_comes_back():
         wait_for(lambda: broker.rss_kb() > before + 40000, "frames in memory", 60)
     for peer in peers:
         peer.close()
-    wait_for(lambda: is_sanitized() or broker.rss_kb() < before + 20000, "memory that comes back", 60)
+    wait_for(lambda: is_sanitized() or broker.rss_kb() < before + 20000, "the memory to be returned", 60)
     broker.stop()
 
 
 run(five_thousand_idle_connections_cost_little, peers_leave_descriptors_to_files,
     connections_over_the_limit_wait, an_address_has_its_limit_over_all_listeners, clients_make_room_for_brokers,
-    a_listener_may_take_nobody, new_connections_come_at_their_rate, addresses_with_a_quota_are_held_and_closed,
-    silence_ends_a_connection_and_waiting_does_not, silence_may_last_for_ever,
-    a_peer_that_takes_nothing_is_closed, large_frames_wait_for_memory_on_every_loop, memory_comes_back)
+    a_listener_may_have_a_limit_of_zero, new_connections_are_rate_limited, addresses_with_a_quota_are_held_and_closed,
+    an_idle_connection_is_closed_and_a_waiting_one_is_not, the_idle_timeout_can_be_disabled,
+    a_peer_that_reads_nothing_is_closed, large_frames_wait_for_memory_on_every_loop, frame_memory_is_returned)

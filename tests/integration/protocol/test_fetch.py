@@ -1,11 +1,11 @@
-"""What a fetch brings, and what it waits for."""
+"""What a fetch returns, and what it waits for."""
 import resource
 from messages import ask
 from penstock import *
 
 
 def fetch_of(client, wants, max_wait=0, min_bytes=1, max_bytes=50 << 20, part_max=1 << 20):
-    """{(topic, partition): bytes} of [(topic, partition, offset)]"""
+    """Fetches [(topic, partition, offset)] and returns {(topic, partition): bytes}."""
     topics = [string(topic) + array([struct.pack(">iqi", partition, offset, part_max)]) for topic, partition, offset in wants]
     r = client.call(1, 4, struct.pack(">iiiib", -1, max_wait, min_bytes, max_bytes, 0) + array(topics))
     r.take("i")
@@ -21,7 +21,7 @@ def fetch_of(client, wants, max_wait=0, min_bytes=1, max_bytes=50 << 20, part_ma
 
 
 def old_records(name):
-    """A broker that has just started, with two sealed segments of topic "old"; the first value in it"""
+    """Returns a freshly started broker with two sealed segments of topic "old", and the topic's first value."""
     broker = Broker(name).start()
     client = broker.client(60)
     assert client.create_topic("old", configs=[("segment.bytes", "1048576")])[0] == 0
@@ -34,8 +34,8 @@ def old_records(name):
     return broker.start(), value
 
 
-def what_is_not_in_memory_comes_beside_what_always_is():
-    """A sealed segment's index is read on first use, by a worker.  A partition that always has data must not put that off for ever."""
+def a_cold_partition_is_served_beside_a_busy_one():
+    """A worker loads a sealed segment's index on first use. A partition that always has data must not defer that forever."""
     broker, value = old_records("cold")
     found = fetch_of(broker.client(60), [("busy", 0, 0), ("old", 0, 0)])
     assert parse_batches(found["busy", 0])[0][2] == b"new"
@@ -43,8 +43,8 @@ def what_is_not_in_memory_comes_beside_what_always_is():
     broker.stop()
 
 
-def who_cannot_be_served_gets_an_answer():
-    """Without a free descriptor the old segment cannot be opened: nothing now, and the records when there is one."""
+def a_fetch_without_a_free_descriptor_gets_an_empty_response():
+    """Without a free descriptor the old segment cannot be opened. The response is empty until a descriptor is free."""
     broker, value = old_records("full")
     client = broker.client(60)
     before = resource.prlimit(broker.process.pid, resource.RLIMIT_NOFILE)
@@ -55,21 +55,21 @@ def who_cannot_be_served_gets_an_answer():
     broker.stop()
 
 
-def another_replica_hears_that_there_is_none():
-    """A broker that is alone has no followers, whoever says to be one."""
+def a_standalone_broker_rejects_follower_fetches():
+    """A standalone broker has no followers, even if a client claims to be one."""
     broker = Broker("replica").start()
     client = broker.client()
     assert client.create_topic("t")[0] == 0
     assert client.produce("t", batch([b"v"]))[0] == 0
-    answer = ask(client, "Fetch", 11, {"replicaId": 5, "maxBytes": 1 << 20, "topics": [
+    response = ask(client, "Fetch", 11, {"replicaId": 5, "maxBytes": 1 << 20, "topics": [
         {"topic": "t", "partitions": [{"partition": 0, "partitionMaxBytes": 1 << 20}]}]})
-    assert answer["responses"][0]["partitions"][0]["errorCode"] == 6, answer
+    assert response["responses"][0]["partitions"][0]["errorCode"] == 6, response
     assert parse_batches(client.fetch("t", 0)[2])[0][2] == b"v"
     broker.stop()
 
 
 def a_fetch_waits_for_its_minimum_and_not_for_more():
-    """What is there counts up to each maximum, even where the last batch does not fit; a reader in an older segment never waits."""
+    """Available bytes count up to each maximum, even if the last batch does not fit. A fetch in an older segment never waits."""
     broker = Broker("minimum").start()
     client = broker.client()
     for topic in "one", "two":
@@ -89,5 +89,5 @@ def a_fetch_waits_for_its_minimum_and_not_for_more():
     broker.stop()
 
 
-run(a_fetch_waits_for_its_minimum_and_not_for_more, another_replica_hears_that_there_is_none,
-    who_cannot_be_served_gets_an_answer, what_is_not_in_memory_comes_beside_what_always_is)
+run(a_fetch_waits_for_its_minimum_and_not_for_more, a_standalone_broker_rejects_follower_fetches,
+    a_fetch_without_a_free_descriptor_gets_an_empty_response, a_cold_partition_is_served_beside_a_busy_one)

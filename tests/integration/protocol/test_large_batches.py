@@ -1,10 +1,10 @@
-"""max.message.bytes and socket.request.max.bytes alone limit a batch, whatever it has to wait for before it is written."""
+"""Only max.message.bytes and socket.request.max.bytes limit a batch, even one that must wait before it is written."""
 from penstock import *
 
 LARGEST = 100000000
 path = os.path.join(TMP, "record")
 with open(path, "wb") as file:
-    file.truncate(66 << 20)  # above what a call may take besides its frame
+    file.truncate(66 << 20)  # more than a request may allocate beyond its frame
 
 
 def produce(topic, *settings):
@@ -23,7 +23,7 @@ def a_large_batch_may_wait():
     produce("packed")  # on a worker
     broker.restart()
     produce("plain")  # the log's file has to be opened
-    produce("plain", "transactional.id=x")  # the coordinator is asked whether the partition is in the transaction
+    produce("plain", "transactional.id=x")  # waits for the transaction coordinator to verify the partition
     assert broker.client().list_offset("plain", -1)[2] == 4, "with the marker"
 
 

@@ -1,21 +1,21 @@
-"""Answers that grow with the cluster are given, however large they are."""
+"""Responses that grow with the cluster are sent, however large they are."""
 from messages import ask, encode
 from penstock import *
 
-TOPICS = 6000  # consoles ask for all settings of all topics at once
+TOPICS = 6000  # consoles request all configs of all topics at once
 
 
-def settings_of_thousands_of_topics_fit_one_answer():
+def configs_of_thousands_of_topics_fit_one_response():
     client = broker.client(120)
     assert client.create_topic("a")[0] == 0
     wanted = [{"resourceType": 2, "resourceName": "a", "configurationKeys": None}] * TOPICS
     client.send(32, 4, b"\0" + encode("DescribeConfigsRequest", 4, {"includeSynonyms": True, "resources": wanted}))
-    answer = client.receive()[1].data
+    response = client.receive()[1].data
     one = ask(client, "DescribeConfigs", 4, {"includeSynonyms": True, "resources": wanted[:1]})["results"][0]
     assert one["errorCode"] == 0 and len(one["configs"]) > 20
-    assert len(answer) > TOPICS * len(one["configs"]) * 20
+    assert len(response) > TOPICS * len(one["configs"]) * 20
 
 
 broker = Broker().start()
-run(settings_of_thousands_of_topics_fit_one_answer)
+run(configs_of_thousands_of_topics_fit_one_response)
 broker.stop()

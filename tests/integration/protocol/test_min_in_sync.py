@@ -1,4 +1,4 @@
-"""min.insync.replicas of a cluster, with one node: it asks for no more replicas than a partition has."""
+"""A cluster's min.insync.replicas on a standalone broker: it is capped at the partition's number of replicas."""
 from transactions import *
 
 broker = Broker(settings=["min.insync.replicas=2", "transaction.state.log.min.isr=2", "offsets.topic.replication.factor=3",
@@ -6,12 +6,12 @@ broker = Broker(settings=["min.insync.replicas=2", "transaction.state.log.min.is
 client = broker.client()
 
 
-def the_brokers_setting_counts_up_to_the_number_of_replicas():
+def the_broker_setting_is_capped_at_the_number_of_replicas():
     assert client.create_topic("plain")[0] == 0
     assert client.produce("plain", batch([b"x"]), acks=-1) == (0, 0)
 
 
-def so_does_a_topics_own_also_when_it_is_altered():
+def a_topic_override_is_capped_even_after_it_is_altered():
     assert client.create_topic("own", configs=[("min.insync.replicas", "3")])[0] == 0
     assert client.produce("own", batch([b"x"]), acks=-1) == (0, 0)
     altered = ask(client, "IncrementalAlterConfigs", 1, {"resources": [{"resourceType": 2, "resourceName": "own", "configs": [
@@ -30,11 +30,11 @@ def transactions_work():
     wait_for(lambda: read_committed(client, "plain") == [b"x", b"y"], "the marker")
 
 
-def and_all_that_after_a_restart():
+def the_cap_holds_after_a_restart():
     broker.restart()
     assert broker.client().produce("own", batch([b"x"]), acks=-1)[0] == 0
     broker.stop()
 
 
-run(the_brokers_setting_counts_up_to_the_number_of_replicas, so_does_a_topics_own_also_when_it_is_altered, transactions_work,
-    and_all_that_after_a_restart)
+run(the_broker_setting_is_capped_at_the_number_of_replicas, a_topic_override_is_capped_even_after_it_is_altered, transactions_work,
+    the_cap_holds_after_a_restart)

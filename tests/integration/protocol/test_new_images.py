@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A topic has a leader, and coordinators know it, as soon as clients can see it.
 
-Every subscriber of the metadata is delayed."""
+The tests delay every metadata subscriber."""
 import threading
 
 from groups import GroupClient
@@ -43,7 +43,7 @@ def an_offset_is_accepted_for_a_topic_that_has_just_appeared():
 
 
 def an_offset_is_refused_for_a_topic_that_has_just_gone():
-    """It would be acknowledged and then deleted."""
+    """Otherwise the offset would be acknowledged and then deleted."""
     deleter = threading.Thread(target=broker.client().delete_topic, args=("t",))
     deleter.start()
     wait_for(lambda: not describe("t")["partitions"], "the topic gone from Metadata")

@@ -8,7 +8,7 @@ RETIRED = [("message.format.version", "3.0-IV1"), ("message.downconversion.enabl
 
 
 def overrides(topic):
-    """As a client of version 0 finds them."""
+    """Returns the topic's overrides as DescribeConfigs version 0 reports them."""
     result = ask(client, "DescribeConfigs", 0, {"resources": [
         {"resourceType": 2, "resourceName": topic, "configurationKeys": None}]})["results"][0]
     assert result["errorCode"] == 0 and len(result["configs"]) > 20, result
@@ -74,7 +74,7 @@ def log_directories_are_described_and_chosen():
     assert moved["results"][0]["partitions"][0]["errorCode"] == 0
 
 
-def settings_of_kafka_3_do_not_cost_a_topic_its_others():
+def retired_kafka_3_configs_leave_the_other_configs_intact():
     assert client.create_topic("copy", configs=RETIRED[:2] + [("cleanup.policy", "compact")] + RETIRED[2:]) == (0, None)
     assert overrides("copy") == {"cleanup.policy": "compact", "segment.bytes": "1048576"}
     assert 'topic="copy" setting=message.format.version' in broker.text() and "from=500000 to=1048576" in broker.text()
@@ -104,7 +104,7 @@ def old_messages(offsets, damage=0):
     return b"".join(struct.pack(">qiI", offset, len(message) + 4, zlib.crc32(message) ^ damage) + message for offset in offsets)
 
 
-def segments_of_old_formats_are_refused_for_what_they_are():
+def old_format_segments_are_recognized_and_refused():
     other = Broker("formats").start()
     writer, now = other.client(), int(time.time() * 1000)
     for name in ("old", "deleted", "damaged", "mixed"):
@@ -135,7 +135,7 @@ client = broker.client()
 try:
     run(topics_are_created_described_and_deleted, offsets_are_committed_and_fetched, offsets_are_listed_in_the_old_style,
         acls_of_version_0_are_literal, log_directories_are_described_and_chosen,
-        settings_of_kafka_3_do_not_cost_a_topic_its_others, a_refused_version_names_client_and_request_once,
-        segments_of_old_formats_are_refused_for_what_they_are)
+        retired_kafka_3_configs_leave_the_other_configs_intact, a_refused_version_names_client_and_request_once,
+        old_format_segments_are_recognized_and_refused)
 finally:
     broker.stop()

@@ -1,5 +1,5 @@
-"""One connection, many requests under way: whatever serves them and however long each takes, the answers leave in order, and each
-request sees what those before it have done."""
+"""Many requests in flight on one connection. Whichever thread serves them and however long each takes, the responses are sent in
+order, and each request sees the effects of the earlier ones."""
 import random, re, threading
 from penstock import *
 
@@ -9,7 +9,7 @@ BATCHES = [batch([bytes(size)]) for size in (10, 100, 1000, 30000, 300000)]
 
 
 class Mix:
-    """Requests at random, each with a check of its answer; `ends` is what the logs must hold by then."""
+    """Random requests, each with a check of its response. `ends` has the expected log end offsets at that point."""
 
     def __init__(self, client, seed):
         self.client, self.random = client, random.Random(seed)
@@ -27,7 +27,7 @@ class Mix:
         return frame, check if acks else None
 
     def fetch(self):
-        """The last record before us, or the end of the log: that waits in vain."""
+        """Fetches the last record produced so far, or from the end of the log, which waits until it times out."""
         topic = self.random.choice(list(self.ends))
         end = self.ends[topic]
         offset = max(end - self.random.randrange(2), 0)
@@ -70,7 +70,7 @@ class Mix:
         return self.random.choice([self.produce] * 10 + [self.fetch] * 6 + [self.versions] * 2 + [self.describe, self.create])()
 
 
-def answers_leave_in_the_order_of_requests():
+def responses_are_sent_in_request_order():
     broker = Broker("mix").start()
     client = broker.client(60)
     for topic, configs in TOPICS.items():
@@ -112,8 +112,8 @@ def batches_that_arrive_together_are_written_together():
         correlation, reader = client.receive()
         assert correlation == first + number
         assert client.read_produce(reader) == (0, 1 + number)
-    assert write_calls(broker) - before < 200  # 20 if they all come in one receive
+    assert write_calls(broker) - before < 200  # 20 if they all arrive in one read
     broker.stop()
 
 
-run(answers_leave_in_the_order_of_requests, batches_that_arrive_together_are_written_together)
+run(responses_are_sent_in_request_order, batches_that_arrive_together_are_written_together)

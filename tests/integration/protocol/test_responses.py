@@ -1,4 +1,4 @@
-"""Every question of questions.py is answered as Apache Kafka answers it: tests/vectors/answers.json.gz is the record."""
+"""Every request in questions.py gets the same response as from Apache Kafka, as recorded in tests/vectors/answers.json.gz."""
 import gzip, json, os
 from penstock import *
 import questions
@@ -6,7 +6,7 @@ import questions
 RECORD = os.path.join(ROOT, "tests/vectors/answers.json.gz")
 
 
-def answers_are_those_of_apache_kafka():
+def responses_match_apache_kafka():
     with gzip.open(RECORD) as f:
         kafka = json.load(f)
     lines = questions.compare(kafka, questions.answers(broker.port))
@@ -14,5 +14,5 @@ def answers_are_those_of_apache_kafka():
 
 
 broker = Broker().start()
-run(answers_are_those_of_apache_kafka)
+run(responses_match_apache_kafka)
 broker.stop()

@@ -1,4 +1,4 @@
-/* A shard whose log has other replicas: nobody hears of what they do not have yet. */
+/* A shard whose partition has followers: no client learns of a change before the followers have it. */
 #include "broker/txn/admin.h"
 #include "broker/txn/kind.h"
 #include "broker/txn/requests.h"
@@ -61,7 +61,7 @@ static void commit_all(void)
     group_fixture_commit(&fixture, fixture.log_end, shard_flushed_turn(fixture.shard));
 }
 
-static struct asked *ask_init(const char *id)
+static struct asked *send_init(const char *id)
 {
     struct init_producer_id_request request;
 
@@ -71,7 +71,7 @@ static struct asked *ask_init(const char *id)
     return ask(&fixture, txn_init_producer, &request, 5, &init_producer_id_response_schema);
 }
 
-static struct asked *ask_about(const char *id)
+static struct asked *send_describe(const char *id)
 {
     struct str body = str_of(id);
 
@@ -85,18 +85,18 @@ static void check_end(struct asked *asked, int16_t error)
     asked_free(asked);
 }
 
-static void answers_wait_for_the_replicas(void **state)
+static void responses_wait_for_the_followers(void **state)
 {
-    struct asked *first = ask_init("a");
+    struct asked *first = send_init("a");
     int64_t first_end = fixture.log_end;
     uint64_t first_turn = shard_flushed_turn(fixture.shard);
-    struct asked *reader = ask_about("a");
-    struct asked *second = ask_init("b");
-    struct asked *unknown = ask_about("c");
+    struct asked *reader = send_describe("a");
+    struct asked *second = send_init("b");
+    struct asked *unknown = send_describe("c");
 
     (void)state;
     assert_false(first->sent);
-    assert_false(reader->sent); /* it has seen what may yet be lost */
+    assert_false(reader->sent); /* it has read uncommitted state */
     group_fixture_commit(&fixture, first_end, first_turn);
     assert_false(reader->sent || second->sent || unknown->sent);
     check_end(first, KAFKA_NONE);
@@ -104,15 +104,15 @@ static void answers_wait_for_the_replicas(void **state)
     check_end(reader, KAFKA_NONE);
     check_end(second, KAFKA_NONE);
     check_end(unknown, KAFKA_TRANSACTIONAL_ID_NOT_FOUND);
-    check_end(ask_about("b"), KAFKA_NONE); /* nothing is open */
+    check_end(send_describe("b"), KAFKA_NONE); /* no write is pending */
 }
 
-static void readers_after_the_last_write_leave_with_it(void **state)
+static void reads_after_the_last_write_complete_with_it(void **state)
 {
-    struct asked *writer = ask_init("a");
+    struct asked *writer = send_init("a");
     int64_t end = fixture.log_end;
     uint64_t turn = shard_flushed_turn(fixture.shard);
-    struct asked *reader = ask_about("a");
+    struct asked *reader = send_describe("a");
 
     (void)state;
     group_fixture_commit(&fixture, end, turn);
@@ -120,8 +120,8 @@ static void readers_after_the_last_write_leave_with_it(void **state)
     check_end(reader, KAFKA_NONE);
 }
 
-/* The producer has partitions in an open transaction, and asks to commit it. */
-static struct asked *ask_end_of_txn(void)
+/* Opens a transaction with partitions, and requests its commit. */
+static struct asked *send_end_txn(void)
 {
     struct txn_named_partition partition = {.topic = STR_LITERAL("t")};
     struct txn_partitions_wanted wanted = {.txn_id = STR_LITERAL("a"),
@@ -130,7 +130,7 @@ static struct asked *ask_end_of_txn(void)
                                            .partitions = &partition,
                                            .count = 1};
     struct end_txn_request request;
-    struct asked *asked = ask_init("a");
+    struct asked *asked = send_init("a");
 
     commit_all();
     check_end(asked, KAFKA_NONE);
@@ -147,35 +147,35 @@ static struct asked *ask_end_of_txn(void)
 
 static void markers_wait_for_the_decision(void **state)
 {
-    struct asked *asked = ask_end_of_txn();
+    struct asked *asked = send_end_txn();
 
     (void)state;
     assert_int_equal(marks, 0);
     commit_all();
     assert_int_equal(marks, 1);
-    assert_false(asked->sent); /* that it is complete has been written, and must be committed, too */
+    assert_false(asked->sent); /* the CompleteCommit record must be committed too */
     commit_all();
     check_end(asked, KAFKA_NONE);
 }
 
 static void a_new_leader_carries_out_what_the_old_one_has_decided(void **state)
 {
-    struct asked *asked = ask_end_of_txn();
+    struct asked *asked = send_end_txn();
 
     (void)state;
     group_fixture_restart(&fixture);
     check_end(asked, KAFKA_NOT_COORDINATOR);
     shard_await(fixture.shard, fixture.log_end);
     group_fixture_wait(&fixture, 1000);
-    assert_int_equal(marks, 0); /* its replicas might not have the decision yet */
+    assert_int_equal(marks, 0); /* the followers might not have the decision yet */
     commit_all();
     assert_int_equal(marks, 1);
 }
 
-static void a_lost_lead_ends_all_requests(void **state)
+static void lost_leadership_fails_all_requests(void **state)
 {
-    struct asked *writer = ask_init("a");
-    struct asked *reader = ask_about("b");
+    struct asked *writer = send_init("a");
+    struct asked *reader = send_describe("b");
 
     (void)state;
     group_fixture_restart(&fixture);
@@ -183,30 +183,30 @@ static void a_lost_lead_ends_all_requests(void **state)
     check_end(reader, KAFKA_TRANSACTIONAL_ID_NOT_FOUND);
 }
 
-static void clients_do_not_wait_for_ever(void **state)
+static void clients_do_not_wait_forever(void **state)
 {
-    struct asked *late = ask_init("a");
+    struct asked *late = send_init("a");
     uint64_t turn = shard_flushed_turn(fixture.shard);
-    struct asked *next = ask_about("a");
+    struct asked *next = send_describe("a");
 
     (void)state;
     shard_give_up_answers(fixture.shard, turn, KAFKA_COORDINATOR_NOT_AVAILABLE);
     check_end(late, KAFKA_COORDINATOR_NOT_AVAILABLE);
     assert_false(next->sent);
     commit_all();
-    check_end(next, KAFKA_NONE); /* what was written stays */
+    check_end(next, KAFKA_NONE); /* the write still takes effect */
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(answers_wait_for_the_replicas, setup, teardown),
-        cmocka_unit_test_setup_teardown(readers_after_the_last_write_leave_with_it, setup, teardown),
+        cmocka_unit_test_setup_teardown(responses_wait_for_the_followers, setup, teardown),
+        cmocka_unit_test_setup_teardown(reads_after_the_last_write_complete_with_it, setup, teardown),
         cmocka_unit_test_setup_teardown(markers_wait_for_the_decision, setup, teardown),
         cmocka_unit_test_setup_teardown(a_new_leader_carries_out_what_the_old_one_has_decided, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_lost_lead_ends_all_requests, setup, teardown),
-        cmocka_unit_test_setup_teardown(clients_do_not_wait_for_ever, setup, teardown),
+        cmocka_unit_test_setup_teardown(lost_leadership_fails_all_requests, setup, teardown),
+        cmocka_unit_test_setup_teardown(clients_do_not_wait_forever, setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

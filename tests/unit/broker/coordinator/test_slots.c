@@ -1,5 +1,5 @@
-/* Coordinators in a cluster: a partition of __transaction_state that this node, 1, leads, follows and leads
- * again, with node 2 as its other replica. */
+/* A coordinator in a cluster. Node 1 leads a partition of __transaction_state, follows it, and leads it
+ * again. Node 2 has the other replica. */
 #include "broker/coordinator/coordinator.h"
 #include "broker/metadata/image/image_change.h"
 #include "broker/options/options.h"
@@ -69,7 +69,8 @@ static struct metadata_partition *partition_led_by(int32_t leader, int32_t leade
     return partition;
 }
 
-/* The control thread hears who leads.  Without `is_applied` it gets no further than the early subscribers. */
+/* Publishes a new leader as the control thread does. Without `is_applied`, only the early subscribers get
+ * the image. */
 static void publish(struct cluster *cluster, int32_t leader, int32_t leader_epoch, bool is_applied)
 {
     struct image_change change;
@@ -97,7 +98,7 @@ static void elect(struct cluster *cluster, int32_t leader, int32_t leader_epoch)
     publish(cluster, leader, leader_epoch, true);
 }
 
-/* The other replica fetches from the end of the log: it has everything. */
+/* The other replica fetches from the end of the log, which shows that it has everything. */
 static void replicate(struct cluster *cluster)
 {
     struct epoch_end diverging;
@@ -158,7 +159,7 @@ static int tear_down(void **state)
 
 /* ---- requests ---- */
 
-struct asked {
+struct pending {
     struct shard_request request;
     struct arena *arena;
     _Atomic bool sent;
@@ -173,45 +174,45 @@ static void keep_nothing(struct shard_request *request, const void *response)
 
 static void note_sent(struct shard_request *request, int16_t error)
 {
-    struct asked *asked = CONTAINER_OF(request, struct asked, request);
+    struct pending *pending = CONTAINER_OF(request, struct pending, request);
 
-    asked->error = error;
-    atomic_store(&asked->sent, true);
+    pending->error = error;
+    atomic_store(&pending->sent, true);
 }
 
-static void ask(const struct cluster *cluster, struct asked *asked,
-                void (*run)(struct shard *shard, struct shard_request *request), const void *body)
+static void submit(const struct cluster *cluster, struct pending *pending,
+                   void (*run)(struct shard *shard, struct shard_request *request), const void *body)
 {
-    *asked = (struct asked){.arena = arena_new(1u << 20)};
-    asked->request = (struct shard_request){.run = run,
-                                            .body = body,
-                                            .version = 5,
-                                            .arena = asked->arena,
-                                            .answered = keep_nothing,
-                                            .sent = note_sent};
-    assert_int_equal(coordinator_submit(cluster->coordinator, 0, &asked->request), KAFKA_NONE);
+    *pending = (struct pending){.arena = arena_new(1u << 20)};
+    pending->request = (struct shard_request){.run = run,
+                                              .body = body,
+                                              .version = 5,
+                                              .arena = pending->arena,
+                                              .answered = keep_nothing,
+                                              .sent = note_sent};
+    assert_int_equal(coordinator_submit(cluster->coordinator, 0, &pending->request), KAFKA_NONE);
 }
 
-static int16_t await_answer(struct asked *asked)
+static int16_t await_response(struct pending *pending)
 {
-    for (int i = 0; i < WAITS_MAX && !atomic_load(&asked->sent); i++)
+    for (int i = 0; i < WAITS_MAX && !atomic_load(&pending->sent); i++)
         usleep(WAIT_US);
-    assert_true(atomic_load(&asked->sent));
-    arena_free(asked->arena);
-    return asked->error;
+    assert_true(atomic_load(&pending->sent));
+    arena_free(pending->arena);
+    return pending->error;
 }
 
-/* Until the coordinator has heard the news. */
-static int16_t ask_about(const struct cluster *cluster, const char *txn_id, int16_t passing)
+/* Retries until the coordinator has seen the change. */
+static int16_t send_describe(const struct cluster *cluster, const char *txn_id, int16_t passing)
 {
     struct str body = str_of(txn_id);
     int16_t error = passing;
 
     for (int i = 0; i < WAITS_MAX && (error == passing || error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS); i++) {
-        struct asked asked;
+        struct pending pending;
 
-        ask(cluster, &asked, txn_describe, &body);
-        error = await_answer(&asked);
+        submit(cluster, &pending, txn_describe, &body);
+        error = await_response(&pending);
         if (error == passing)
             usleep(WAIT_US);
     }
@@ -228,48 +229,48 @@ static const struct init_producer_id_request *init_request(void)
     return &request;
 }
 
-/* Until what it asks for is in the log. */
-static void ask_init(const struct cluster *cluster, struct asked *asked)
+/* Returns once the request's record is in the log. */
+static void send_init(const struct cluster *cluster, struct pending *pending)
 {
     int64_t end = log_offsets(cluster->log.log).end;
 
-    ask(cluster, asked, txn_init_producer, init_request());
+    submit(cluster, pending, txn_init_producer, init_request());
     for (int i = 0; i < WAITS_MAX && log_offsets(cluster->log.log).end == end; i++)
         usleep(WAIT_US);
 }
 
-static void a_leader_answers_what_its_replicas_have(void **state)
+static void a_leader_responds_once_its_followers_have_the_records(void **state)
 {
     struct cluster *cluster = *state;
-    struct asked asked;
+    struct pending pending;
 
     elect(cluster, 1, 5);
-    assert_int_equal(ask_about(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE),
+    assert_int_equal(send_describe(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE),
                      KAFKA_TRANSACTIONAL_ID_NOT_FOUND);
-    ask_init(cluster, &asked);
+    send_init(cluster, &pending);
     usleep(20000);
-    assert_false(atomic_load(&asked.sent));
+    assert_false(atomic_load(&pending.sent));
     replicate(cluster);
-    assert_int_equal(await_answer(&asked), KAFKA_NONE);
-    assert_int_equal(ask_about(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE), KAFKA_NONE);
+    assert_int_equal(await_response(&pending), KAFKA_NONE);
+    assert_int_equal(send_describe(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE), KAFKA_NONE);
 }
 
-static void a_lost_lead_ends_requests_until_the_next_one(void **state)
+static void requests_fail_until_lost_leadership_is_regained(void **state)
 {
     struct cluster *cluster = *state;
-    struct asked asked;
+    struct pending pending;
 
     elect(cluster, OTHER, 4);
-    assert_int_equal(ask_about(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE), KAFKA_NOT_COORDINATOR);
+    assert_int_equal(send_describe(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE), KAFKA_NOT_COORDINATOR);
     elect(cluster, 1, 5);
-    assert_int_equal(ask_about(cluster, "a", KAFKA_NOT_COORDINATOR), KAFKA_TRANSACTIONAL_ID_NOT_FOUND);
-    ask_init(cluster, &asked);
+    assert_int_equal(send_describe(cluster, "a", KAFKA_NOT_COORDINATOR), KAFKA_TRANSACTIONAL_ID_NOT_FOUND);
+    send_init(cluster, &pending);
     elect(cluster, OTHER, 6);
-    assert_int_equal(await_answer(&asked), KAFKA_NOT_COORDINATOR);
-    assert_int_equal(ask_about(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE), KAFKA_NOT_COORDINATOR);
+    assert_int_equal(await_response(&pending), KAFKA_NOT_COORDINATOR);
+    assert_int_equal(send_describe(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE), KAFKA_NOT_COORDINATOR);
     elect(cluster, 1, 7);
-    replicate(cluster); /* the log of this node has it, and now all have */
-    assert_int_equal(ask_about(cluster, "a", KAFKA_NOT_COORDINATOR), KAFKA_NONE);
+    replicate(cluster); /* the record was in this node's log, and is now committed */
+    assert_int_equal(send_describe(cluster, "a", KAFKA_NOT_COORDINATOR), KAFKA_NONE);
 }
 
 static void a_shard_ends_before_a_later_epoch_is_visible(void **state)
@@ -277,26 +278,26 @@ static void a_shard_ends_before_a_later_epoch_is_visible(void **state)
     struct cluster *cluster = *state;
 
     elect(cluster, 1, 5);
-    assert_int_equal(ask_about(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE),
+    assert_int_equal(send_describe(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE),
                      KAFKA_TRANSACTIONAL_ID_NOT_FOUND);
     publish(cluster, OTHER, 6, false);
-    assert_int_equal(ask_about(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE), KAFKA_NOT_COORDINATOR);
+    assert_int_equal(send_describe(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE), KAFKA_NOT_COORDINATOR);
 }
 
-static void the_end_does_not_wait_for_replicas(void **state)
+static void shutdown_does_not_wait_for_followers(void **state)
 {
     struct cluster *cluster = *state;
-    struct asked asked;
+    struct pending pending;
 
     elect(cluster, 1, 5);
-    assert_int_equal(ask_about(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE),
+    assert_int_equal(send_describe(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE),
                      KAFKA_TRANSACTIONAL_ID_NOT_FOUND);
-    ask_init(cluster, &asked);
+    send_init(cluster, &pending);
     coordinator_stop(cluster->coordinator);
-    assert_int_equal(await_answer(&asked), KAFKA_NOT_COORDINATOR);
+    assert_int_equal(await_response(&pending), KAFKA_NOT_COORDINATOR);
 }
 
-/* ---- the partition hears of a new leader, and the coordinator has not yet ---- */
+/* ---- the partition knows of a new leader before the coordinator does ---- */
 
 static struct partition *deposed;
 static _Atomic enum delay_point deposed_at;
@@ -326,39 +327,40 @@ static void depose_at(const struct cluster *cluster, enum delay_point point)
 static void a_write_of_a_deposed_coordinator_is_not_acknowledged(void **state)
 {
     struct cluster *cluster = *state;
-    struct asked asked;
+    struct pending pending;
 
     depose_at(cluster, DELAY_COORDINATOR);
     elect(cluster, 1, 5);
-    assert_int_equal(ask_about(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE),
+    assert_int_equal(send_describe(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE),
                      KAFKA_TRANSACTIONAL_ID_NOT_FOUND);
-    ask_init(cluster, &asked);
-    assert_int_equal(await_answer(&asked), KAFKA_NOT_COORDINATOR);
+    send_init(cluster, &pending);
+    assert_int_equal(await_response(&pending), KAFKA_NOT_COORDINATOR);
 }
 
 static void a_shard_deposed_while_loading_shows_nothing_uncommitted(void **state)
 {
     struct cluster *cluster = *state;
-    struct asked asked;
+    struct pending pending;
 
-    depose_at(cluster, DELAY_POINTS); /* nowhere yet */
+    depose_at(cluster, DELAY_POINTS); /* no delay point yet */
     elect(cluster, 1, 4);
-    assert_int_equal(ask_about(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE),
+    assert_int_equal(send_describe(cluster, "a", KAFKA_COORDINATOR_NOT_AVAILABLE),
                      KAFKA_TRANSACTIONAL_ID_NOT_FOUND);
-    ask_init(cluster, &asked); /* the other replica never gets it */
+    send_init(cluster, &pending); /* the other replica never gets it */
     atomic_store(&deposed_at, DELAY_SHARD_LOAD);
     elect(cluster, 1, 5);
-    assert_int_equal(await_answer(&asked), KAFKA_NOT_COORDINATOR);
-    assert_int_not_equal(ask_about(cluster, "a", KAFKA_COORDINATOR_LOAD_IN_PROGRESS), KAFKA_NONE);
+    assert_int_equal(await_response(&pending), KAFKA_NOT_COORDINATOR);
+    assert_int_not_equal(send_describe(cluster, "a", KAFKA_COORDINATOR_LOAD_IN_PROGRESS), KAFKA_NONE);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_leader_answers_what_its_replicas_have, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_lost_lead_ends_requests_until_the_next_one, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_leader_responds_once_its_followers_have_the_records, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(requests_fail_until_lost_leadership_is_regained, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_shard_ends_before_a_later_epoch_is_visible, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_end_does_not_wait_for_replicas, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(shutdown_does_not_wait_for_followers, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_write_of_a_deposed_coordinator_is_not_acknowledged, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_shard_deposed_while_loading_shows_nothing_uncommitted, set_up,

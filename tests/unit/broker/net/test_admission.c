@@ -1,4 +1,4 @@
-/* The limits of connections as Kafka counts them. */
+/* Connection limits, counted as Kafka counts them. */
 #include "broker/net/admission.h"
 #include "tests/support/manual_clock.h"
 
@@ -14,7 +14,7 @@
 
 static struct manual_clock clock_here;
 static struct admission *admission;
-static struct gate gates[3]; /* the last one is for brokers */
+static struct gate gates[3]; /* the last is the inter-broker listener */
 
 static int setup(void **state)
 {
@@ -96,7 +96,7 @@ static void an_address_counts_over_all_listeners(void **state)
     leave(1, "10.0.0.1");
     assert_true(enter(2, "10.0.0.1"));
     assert_int_equal(gates[0].connections, 3);
-    limit(NO_LIMIT, 0, NO_LIMIT); /* changes while there are connections */
+    limit(NO_LIMIT, 0, NO_LIMIT); /* changed while connections are open */
     assert_false(enter(0, "10.0.0.3"));
     leave(2, "10.0.0.1");
     leave(0, "10.0.0.1");
@@ -124,7 +124,7 @@ static void some_addresses_have_a_limit_of_their_own(void **state)
         assert_true(enter(0, "10.0.0.9"));
 }
 
-static void the_listener_for_brokers_may_exceed_what_is_shared(void **state)
+static void the_inter_broker_listener_may_exceed_the_broker_limit(void **state)
 {
     (void)state;
     limit(2, NO_LIMIT, NO_LIMIT);
@@ -139,7 +139,7 @@ static void the_listener_for_brokers_may_exceed_what_is_shared(void **state)
     assert_false(gate_is_overrun(&gates[2]));
     leave(0, "10.0.0.1");
     assert_false(gate_is_overrun(&gates[1]));
-    gates[2].connections_max = 1; /* its own holds */
+    gates[2].connections_max = 1; /* its own limit still applies */
     assert_false(gate_has_room(&gates[2]));
     limit(1, NO_LIMIT, NO_LIMIT);
     assert_true(gate_is_overrun(&gates[1]));
@@ -154,18 +154,18 @@ static int64_t pause_after(unsigned gate)
     return pause_ms;
 }
 
-static void too_many_in_a_second_have_to_wait(void **state)
+static void connections_over_the_rate_have_to_wait(void **state)
 {
     (void)state;
     limit(NO_LIMIT, NO_LIMIT, 10);
-    for (unsigned i = 0; i < 100; i++) /* ten seconds' worth: the window is that long */
+    for (unsigned i = 0; i < 100; i++) /* ten seconds' worth, the length of the window */
         assert_int_equal(pause_after(i % 2), 0);
     assert_int_equal(pause_after(0), 100);
     assert_int_equal(pause_after(1), 200);
     assert_int_equal(pause_after(2), 0);
     for (unsigned i = 0; i < 10; i++)
         pause_after(0);
-    assert_int_equal(pause_after(0), 1000); /* never longer */
+    assert_int_equal(pause_after(0), 1000); /* never longer than one sample */
     manual_clock_advance_ms(&clock_here, 60000);
     assert_int_equal(pause_after(0), 0);
     gates[2].per_second_max = 1;
@@ -181,8 +181,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         ADMISSION_TEST(an_address_counts_over_all_listeners),
         ADMISSION_TEST(some_addresses_have_a_limit_of_their_own),
-        ADMISSION_TEST(the_listener_for_brokers_may_exceed_what_is_shared),
-        ADMISSION_TEST(too_many_in_a_second_have_to_wait),
+        ADMISSION_TEST(the_inter_broker_listener_may_exceed_the_broker_limit),
+        ADMISSION_TEST(connections_over_the_rate_have_to_wait),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

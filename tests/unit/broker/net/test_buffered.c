@@ -1,5 +1,5 @@
-/* A transport that takes from its socket more than it hands out, as encryption does: the socket announces
- * nothing of the rest, and it must be served all the same. */
+/* A transport that reads more from its socket than it returns, as TLS does. The socket does not signal the
+ * buffered bytes, but the connection must still serve them. */
 #include "broker/net/conn_internal.h"
 #include "common/bytes.h"
 #include "common/list.h"
@@ -27,7 +27,7 @@ struct hoard {
     uint8_t bytes[HOARD_BYTES];
     size_t at;
     size_t length;
-    size_t step; /* handed out at once */
+    size_t step; /* bytes returned per call */
 };
 
 static size_t hoard_buffered(const struct transport *transport)
@@ -78,7 +78,7 @@ static const struct transport_kind hoard_kind = {
     .close = hoard_close,
 };
 
-/* ---- a connection that answers every frame with itself ---- */
+/* ---- a connection that echoes every frame ---- */
 
 struct fixture {
     struct loop *loop;
@@ -90,9 +90,9 @@ struct fixture {
     int server;
     struct mail opening;
     struct mail resuming;
-    struct conn *conn; /* of the loop's thread */
+    struct conn *conn; /* owned by the loop's thread */
     _Atomic bool waits;
-    _Atomic unsigned put_off;
+    _Atomic unsigned deferred;
 };
 
 static enum frame_verdict echo(struct conn *conn, uint8_t *frame, size_t length)
@@ -102,7 +102,7 @@ static enum frame_verdict echo(struct conn *conn, uint8_t *frame, size_t length)
 
     if (fixture->waits) {
         fixture->conn = conn;
-        fixture->put_off++;
+        fixture->deferred++;
         return FRAME_WAIT;
     }
     buf_init(&bytes, length + 1);
@@ -166,7 +166,7 @@ static void resume(struct mail *mail)
     conn_resume(fixture->conn);
 }
 
-/* All that is ever sent is in the socket before it is looked at: one receive empties it. */
+/* All frames are in the socket before the first read, so one receive empties it. */
 static size_t send_frames(struct fixture *fixture, size_t length_max, uint8_t *sent)
 {
     size_t total = 0;
@@ -184,7 +184,7 @@ static size_t send_frames(struct fixture *fixture, size_t length_max, uint8_t *s
     return total;
 }
 
-static void expect_answers(struct fixture *fixture, const uint8_t *sent, size_t total)
+static void expect_responses(struct fixture *fixture, const uint8_t *sent, size_t total)
 {
     static uint8_t got[HOARD_BYTES];
 
@@ -205,23 +205,23 @@ static void frames_are_served_after_the_socket_has_fallen_silent(void **state)
         struct fixture fixture;
 
         fixture_init(&fixture, steps[i]);
-        expect_answers(&fixture, sent, send_frames(&fixture, i < 3 ? 20 : 2000, sent));
+        expect_responses(&fixture, sent, send_frames(&fixture, i < 3 ? 20 : 2000, sent));
         fixture_free(&fixture);
     }
 }
 
-static void they_are_when_each_waits_for_the_answer_before(void **state)
+static void frames_are_served_when_each_waits_for_the_previous_response(void **state)
 {
     struct fixture fixture;
 
     (void)state;
-    fixture_init(&fixture, 4); /* the first frame alone: nothing is left over of it, and reading stops */
+    fixture_init(&fixture, 4); /* exactly the first frame: nothing is left over, and reading stops */
     fixture.context.limits.slots_max = 1;
-    expect_answers(&fixture, sent, send_frames(&fixture, 20, sent));
+    expect_responses(&fixture, sent, send_frames(&fixture, 20, sent));
     fixture_free(&fixture);
 }
 
-static void they_are_when_the_memory_for_frames_is_used_up(void **state)
+static void frames_are_served_when_frame_memory_is_used_up(void **state)
 {
     struct fixture fixture;
 
@@ -229,11 +229,11 @@ static void they_are_when_the_memory_for_frames_is_used_up(void **state)
     fixture_init(&fixture, 1000);
     fixture.frame_memory.bytes_max = 1;
     fixture.frame_memory.bytes_held = 1;
-    expect_answers(&fixture, sent, send_frames(&fixture, 2000, sent));
+    expect_responses(&fixture, sent, send_frames(&fixture, 2000, sent));
     fixture_free(&fixture);
 }
 
-static void they_are_after_one_that_its_owner_put_off(void **state)
+static void frames_are_served_after_the_owner_deferred_one(void **state)
 {
     struct fixture fixture;
     size_t total;
@@ -242,13 +242,13 @@ static void they_are_after_one_that_its_owner_put_off(void **state)
     fixture_init(&fixture, 7);
     fixture.waits = true;
     total = send_frames(&fixture, 20, sent);
-    for (int ms = 0; fixture.put_off == 0; ms++) {
+    for (int ms = 0; fixture.deferred == 0; ms++) {
         assert_true(ms < PATIENCE_MS);
         poll(NULL, 0, 1);
     }
     fixture.resuming.deliver = resume;
     loop_post(fixture.loop, &fixture.resuming);
-    expect_answers(&fixture, sent, total);
+    expect_responses(&fixture, sent, total);
     fixture_free(&fixture);
 }
 
@@ -256,9 +256,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(frames_are_served_after_the_socket_has_fallen_silent),
-        cmocka_unit_test(they_are_when_each_waits_for_the_answer_before),
-        cmocka_unit_test(they_are_when_the_memory_for_frames_is_used_up),
-        cmocka_unit_test(they_are_after_one_that_its_owner_put_off),
+        cmocka_unit_test(frames_are_served_when_each_waits_for_the_previous_response),
+        cmocka_unit_test(frames_are_served_when_frame_memory_is_used_up),
+        cmocka_unit_test(frames_are_served_after_the_owner_deferred_one),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

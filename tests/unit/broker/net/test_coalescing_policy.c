@@ -14,7 +14,7 @@ struct client {
     int64_t now_us;
 };
 
-/* Returns after how many of the reads the connection waits. */
+/* Returns how many of the reads make the connection wait. */
 static unsigned reads(struct client *client, unsigned count, int64_t gap_us, unsigned frames, size_t bytes)
 {
     unsigned waits = 0;

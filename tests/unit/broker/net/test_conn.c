@@ -1,5 +1,4 @@
-/* Connections over real sockets on 127.0.0.1, with an owner whose frames say by their first byte what to do.
- */
+/* Connections over real sockets on 127.0.0.1. The first byte of each frame tells the owner what to do. */
 #include "broker/net/conn.h"
 #include "broker/net/listener.h"
 #include "common/bytes.h"
@@ -51,17 +50,17 @@ static struct seen {
     _Atomic unsigned closes;
     _Atomic unsigned released;
     _Atomic unsigned waits;
-    _Atomic unsigned big_answers;
+    _Atomic unsigned big_responses;
     _Atomic bool wait_over;
     struct response_slot *held[HELD_MAX];
     unsigned held_count;
     struct conn *waiting_conn;
-    struct frame_aside {
+    struct defer_frame {
         struct response_slot *slot;
         const uint8_t *bytes;
         size_t length;
-    } aside[HELD_MAX]; /* until all frames of a receive are there */
-    _Atomic unsigned aside_count;
+    } deferred[HELD_MAX]; /* held until all frames of a read were offered */
+    _Atomic unsigned deferred_count;
 } seen;
 
 static struct net net;
@@ -79,7 +78,7 @@ static void count_release(void *owner)
     seen.released++;
 }
 
-static void answer(struct response_slot *slot, const void *bytes, size_t length)
+static void respond(struct response_slot *slot, const void *bytes, size_t length)
 {
     struct buf buf;
 
@@ -98,16 +97,17 @@ static uint64_t sum_of(const uint8_t *bytes, size_t length)
     return total;
 }
 
-static void answer_sum(struct response_slot *slot, const uint8_t *bytes, size_t length)
+static void respond_with_sum(struct response_slot *slot, const uint8_t *bytes, size_t length)
 {
     uint8_t sum[8];
 
     store_be64(sum, sum_of(bytes, length));
-    answer(slot, sum, sizeof sum);
+    respond(slot, sum, sizeof sum);
 }
 
-/* "F", hot, position, length: "<<", the range, "><", its first half again, ">>" */
-static void answer_file(struct response_slot *slot, const uint8_t *frame)
+/* The request is "F", hot, position, length. The response is "<<", the range, "><", its first half again,
+ * ">>". */
+static void respond_with_file(struct response_slot *slot, const uint8_t *frame)
 {
     uint32_t position = load_be32(frame + 2);
     uint32_t length = load_be32(frame + 6);
@@ -123,14 +123,14 @@ static void answer_file(struct response_slot *slot, const uint8_t *frame)
     buf_free(&buf);
 }
 
-static void answer_big(struct response_slot *slot, uint32_t length)
+static void respond_big(struct response_slot *slot, uint32_t length)
 {
     struct buf buf;
 
     buf_init(&buf, FRAME_BYTES_MAX);
     memset(buf_reserve(&buf, length), 'b', length);
     buf.length = length;
-    seen.big_answers++;
+    seen.big_responses++;
     conn_slot_send(slot, &buf, NULL, 0);
     buf_free(&buf);
 }
@@ -141,7 +141,7 @@ static void release_held_backwards(void)
         char text[16];
         struct response_slot *slot = seen.held[--seen.held_count];
 
-        answer(slot, text, (size_t)snprintf(text, sizeof text, "held %u", seen.held_count));
+        respond(slot, text, (size_t)snprintf(text, sizeof text, "held %u", seen.held_count));
     }
 }
 
@@ -178,24 +178,24 @@ static enum frame_verdict on_frame(struct conn *conn, uint8_t *frame, size_t len
         seen.held[seen.held_count++] = slot;
         break;
     case 'P':
-        assert_true(seen.aside_count < HELD_MAX);
-        seen.aside[seen.aside_count++] = (struct frame_aside){slot, frame, length};
+        assert_true(seen.deferred_count < HELD_MAX);
+        seen.deferred[seen.deferred_count++] = (struct defer_frame){slot, frame, length};
         break;
     case 'R':
         release_held_backwards();
-        answer(slot, "released", 8);
+        respond(slot, "released", 8);
         break;
     case 'F':
-        answer_file(slot, frame);
+        respond_with_file(slot, frame);
         break;
     case 'B':
-        answer_big(slot, load_be32(frame + 1));
+        respond_big(slot, load_be32(frame + 1));
         break;
     case 'L':
-        answer_sum(slot, frame, length);
+        respond_with_sum(slot, frame, length);
         break;
     default:
-        answer(slot, frame, length);
+        respond(slot, frame, length);
     }
     return FRAME_TAKEN;
 }
@@ -203,10 +203,10 @@ static enum frame_verdict on_frame(struct conn *conn, uint8_t *frame, size_t len
 static void on_frames_end(struct conn *conn)
 {
     (void)conn;
-    while (seen.aside_count > 0) {
-        const struct frame_aside *aside = &seen.aside[--seen.aside_count];
+    while (seen.deferred_count > 0) {
+        const struct defer_frame *deferred = &seen.deferred[--seen.deferred_count];
 
-        answer(aside->slot, aside->bytes, aside->length);
+        respond(deferred->slot, deferred->bytes, deferred->length);
     }
 }
 
@@ -214,7 +214,7 @@ static void on_close(struct conn *conn)
 {
     if (seen.waiting_conn == conn)
         seen.waiting_conn = NULL;
-    seen.held_count = 0; /* one test holds slots of one connection only */
+    seen.held_count = 0; /* each test holds slots of only one connection */
     seen.closes++;
 }
 
@@ -364,7 +364,7 @@ static void receive_all(int fd, void *to, size_t length)
     }
 }
 
-/* Freed by the caller. */
+/* The caller frees the result. */
 static uint8_t *receive_frame(int fd, size_t *ret_length)
 {
     uint8_t prefix[4];
@@ -462,7 +462,7 @@ static void expect_sum(int fd, const uint8_t *bytes, size_t length)
 
 /* ---- bad peers ---- */
 
-static void lengths_that_cannot_be_close_the_connection(void **state)
+static void invalid_lengths_close_the_connection(void **state)
 {
     static const uint8_t starts[][4] = {
         {0xff, 0xff, 0xff, 0xff}, {0x80, 0, 0, 0},      {0x04, 0, 0, 1},
@@ -480,7 +480,8 @@ static void lengths_that_cannot_be_close_the_connection(void **state)
     still_serves();
 }
 
-/* Writable memory: a thread's first malloc reserves 64 MB of addresses, which is no memory taken. */
+/* Counts only writable memory: a thread's first malloc reserves 64 MB of address space, which uses no
+ * memory. */
 static size_t data_bytes(void)
 {
     size_t pages = 0;
@@ -541,19 +542,19 @@ static void a_peer_that_reads_nothing_stops_being_read_and_is_closed(void **stat
     store_be32(frame + 1, 100000);
     for (unsigned i = 0; i < 1000; i++)
         send_frame(fd, frame, sizeof frame);
-    for (unsigned last = 0; last == 0 || last != seen.big_answers; poll(NULL, 0, 100))
-        last = seen.big_answers;
-    for (int ms = 0; seen.closes == 0; ms += 10) { /* the check comes once a second */
+    for (unsigned last = 0; last == 0 || last != seen.big_responses; poll(NULL, 0, 100))
+        last = seen.big_responses;
+    for (int ms = 0; seen.closes == 0; ms += 10) { /* the check runs once a second */
         assert_true(ms < PATIENCE_MS);
         manual_clock_advance_ms(&net.clock, STALL_MS + 1000);
         poll(NULL, 0, 10);
     }
-    assert_true(seen.big_answers < 400); /* one megabyte and what the sockets hold, not 100 MB */
+    assert_true(seen.big_responses < 400); /* one megabyte plus the socket buffers, not 100 MB */
     close(fd);
     still_serves();
 }
 
-static void silence_closes_unless_a_request_is_being_served(void **state)
+static void an_idle_connection_is_closed_unless_a_request_is_being_served(void **state)
 {
     int silent = client_connect();
     int served = client_connect();
@@ -569,12 +570,12 @@ static void silence_closes_unless_a_request_is_being_served(void **state)
     close(served);
 }
 
-/* ---- the common memory of large frames ---- */
+/* ---- the shared memory of large frames ---- */
 
-#define HOG_BYTES     (3u * FRAME_MEMORY_BYTES) /* more than there is: it must pass all the same */
+#define HOG_BYTES     (3u * FRAME_MEMORY_BYTES) /* exceeds the limit, but must still get through */
 #define HOG_SENT      (FRAME_MEMORY_BYTES / 2)
 #define STARVED_BYTES 600000u
-#define STARVED_SENT  300000u /* more than a small frame's buffer takes, less than the sockets hold */
+#define STARVED_SENT  300000u /* more than a small frame's buffer, less than the sockets hold */
 
 /* Two connections in the middle of large frames: the first has the memory, the second waits for it. */
 static void start_hog_and_starved(uint8_t *hog_body, uint8_t *starved_body, int *hog, int *starved)
@@ -628,7 +629,7 @@ static void large_frames_wait_for_each_other_when_memory_is_short(void **state)
     free(starved_body);
 }
 
-static void who_sends_nothing_while_others_wait_for_its_memory_is_closed(void **state)
+static void a_stalled_peer_is_closed_while_others_wait_for_its_memory(void **state)
 {
     uint8_t *hog_body = body_of('L', HOG_BYTES);
     uint8_t *starved_body = body_of('L', STARVED_BYTES);
@@ -645,7 +646,7 @@ static void who_sends_nothing_while_others_wait_for_its_memory_is_closed(void **
 }
 
 #define HALVES     60
-#define HALF_BYTES 200000u /* of a frame that fits the loop's buffer */
+#define HALF_BYTES 200000u /* a frame that fits the loop's buffer */
 #define HALF_SENT  120000u
 
 static void halves_of_small_frames_stay_in_their_sockets_when_memory_is_short(void **state)
@@ -705,7 +706,7 @@ static void frames_split_at_every_byte_arrive_whole(void **state)
     close(fd);
 }
 
-static void frames_of_every_size_come_back_as_they_went(void **state)
+static void frames_of_every_size_are_echoed_unchanged(void **state)
 {
     static const size_t lengths[] = {0,      1,      16383,  16384,  32767,  32768,   65536,  131072,
                                      262139, 262140, 262141, 262144, 262145, 1048576, 5000000};
@@ -724,7 +725,7 @@ static void frames_of_every_size_come_back_as_they_went(void **state)
     close(fd);
 }
 
-static void many_frames_in_one_write_are_all_answered_in_order(void **state)
+static void many_frames_in_one_write_get_their_responses_in_order(void **state)
 {
     enum { COUNT = 5000 };
     static uint8_t bytes[COUNT * 9];
@@ -742,7 +743,7 @@ static void many_frames_in_one_write_are_all_answered_in_order(void **state)
     close(fd);
 }
 
-static void answers_leave_in_the_order_of_requests_however_they_are_completed(void **state)
+static void responses_are_sent_in_request_order_however_they_complete(void **state)
 {
     int fd = client_connect();
 
@@ -762,7 +763,7 @@ static void answers_leave_in_the_order_of_requests_however_they_are_completed(vo
     close(fd);
 }
 
-/* The first one is answered last: its bytes must not have moved by then. */
+/* The first frame gets its response last, so its bytes must still be in place then. */
 static void frames_received_together_stay_in_place_until_all_were_offered(void **state)
 {
     static const size_t lengths[] = {5, 30000, 1};
@@ -787,14 +788,14 @@ static void frames_received_together_stay_in_place_until_all_were_offered(void *
     expect_text(fd, "Eafter!");
     send_all(fd, "\0\0\0\1P\0\0\0\1C", 10);
     wait_until(&seen.closes, 1);
-    assert_int_equal(seen.aside_count, 0); /* also when the connection is closing */
+    assert_int_equal(seen.deferred_count, 0); /* also when the connection is closing */
     close(fd);
     for (unsigned i = 0; i < 3; i++)
         free(bodies[i]);
     free(all);
 }
 
-static void who_sends_nothing_more_still_gets_its_answers(void **state)
+static void a_half_closed_peer_still_gets_its_responses(void **state)
 {
     int fd = client_connect();
     int other = client_connect();
@@ -805,7 +806,7 @@ static void who_sends_nothing_more_still_gets_its_answers(void **state)
     assert_int_equal(shutdown(fd, SHUT_WR), 0);
     wait_until(&seen.frames, 2);
     send_frame(other, "Eturn", 5);
-    expect_text(other, "Eturn"); /* the end has been read by now */
+    expect_text(other, "Eturn"); /* the end of input has been read by now */
     assert_int_equal(seen.closes, 0);
     send_frame(other, "R", 1);
     expect_text(other, "released");
@@ -835,7 +836,7 @@ static void a_frame_that_must_wait_is_offered_again_and_keeps_its_place(void **s
     close(fd);
 }
 
-static void closing_inside_a_callback_drops_what_is_behind(void **state)
+static void closing_inside_a_callback_drops_later_frames(void **state)
 {
     (void)state;
     for (unsigned i = 0; i < 2; i++) {
@@ -850,7 +851,7 @@ static void closing_inside_a_callback_drops_what_is_behind(void **state)
     still_serves();
 }
 
-/* The size of one frame decides how the next is read, whatever that turns out to be. */
+/* The size of one frame determines how the next is read, whatever size that one has. */
 static void frames_of_all_sizes_follow_each_other(void **state)
 {
     static const size_t sizes[] = {300000, 300000, 10,     1000000, 1000005, 262140, 262141,
@@ -864,7 +865,7 @@ static void frames_of_all_sizes_follow_each_other(void **state)
         bodies[i] = body_of('L', sizes[i]);
         bodies[i][sizes[i] - 1] = i == 7 ? 'L' : (uint8_t)i;
     }
-    for (int pause_ms = 0; pause_ms < 3; pause_ms++) { /* all at once, and one by one */
+    for (int pause_ms = 0; pause_ms < 3; pause_ms++) { /* all at once, then one by one */
         for (int i = 0; i < COUNT; i++) {
             send_frame(fd, bodies[i], sizes[i]);
             poll(NULL, 0, pause_ms);
@@ -879,7 +880,7 @@ static void frames_of_all_sizes_follow_each_other(void **state)
 
 /* ---- files ---- */
 
-static void check_file_answer(int fd, uint32_t position, uint32_t length)
+static void check_file_response(int fd, uint32_t position, uint32_t length)
 {
     size_t got_length;
     uint8_t *got = receive_frame(fd, &got_length);
@@ -917,13 +918,13 @@ static void file_ranges_arrive_between_their_bytes_hot_or_cold(void **state)
     (void)state;
     for (unsigned round = 0; round < 2; round++) {
         for (size_t i = 0; i < sizeof lengths / sizeof lengths[0]; i++) {
-            if (round == 1) { /* out of the page cache */
+            if (round == 1) { /* evict the file from the page cache */
                 assert_int_equal(fdatasync(net.file), 0);
                 assert_int_equal(posix_fadvise(net.file, 0, 0, POSIX_FADV_DONTNEED), 0);
             }
             request_file(fd, round == 0, 4099, lengths[i]);
             send_frame(fd, "Enext", 5);
-            check_file_answer(fd, 4099, lengths[i]);
+            check_file_response(fd, 4099, lengths[i]);
             expect_text(fd, "Enext");
             expected += lengths[i] > 1 ? 2 : 1;
         }
@@ -941,32 +942,33 @@ static void wait_for_disk(struct worker_job *job)
         poll(NULL, 0, 1);
 }
 
-static void a_peer_is_not_closed_for_the_slowness_of_our_disk(void **state)
+static void a_slow_disk_does_not_close_the_connection(void **state)
 {
-    enum { LENGTH = 2000000, CACHED = 1200000, ANSWER = 4 + 6 + LENGTH + LENGTH / 2 };
+    enum { LENGTH = 2000000, CACHED = 1200000, RESPONSE_BYTES = 4 + 6 + LENGTH + LENGTH / 2 };
     struct worker_job job = {.run = wait_for_disk};
-    uint8_t *bytes = malloc(ANSWER);
+    uint8_t *bytes = malloc(RESPONSE_BYTES);
     int silent = client_connect();
     int fd = client_connect();
     size_t got = 0;
 
     (void)state;
     assert_non_null(bytes);
-    assert_int_equal(ftruncate(net.file, FILE_BYTES + LENGTH), 0); /* a hole is in no page cache */
+    assert_int_equal(ftruncate(net.file, FILE_BYTES + LENGTH), 0); /* a hole is never in the page cache */
     disk_is_slow = true;
     workers_submit(net.workers, &job);
     request_file(fd, false, FILE_BYTES - CACHED, LENGTH);
-    for (int ms = 0; workers_backlog(net.workers) < 2; ms++) { /* part is sent, the rest has to be read */
-        ssize_t here = recv(fd, bytes + got, ANSWER - got, MSG_DONTWAIT);
+    /* part is sent, and the rest must be read from disk */
+    for (int ms = 0; workers_backlog(net.workers) < 2; ms++) {
+        ssize_t here = recv(fd, bytes + got, RESPONSE_BYTES - got, MSG_DONTWAIT);
 
         assert_true(ms < PATIENCE_MS);
         got += here > 0 ? (size_t)here : 0;
         poll(NULL, 0, 1);
     }
     manual_clock_advance_ms(&net.clock, IDLE_MS + STALL_MS);
-    expect_closed(silent); /* all have been looked at */
+    expect_closed(silent); /* the idle check has run */
     disk_is_slow = false;
-    receive_all(fd, bytes + got, ANSWER - got);
+    receive_all(fd, bytes + got, RESPONSE_BYTES - got);
     for (uint32_t i = 0; i < LENGTH; i++)
         assert_int_equal(bytes[6 + i], i < CACHED ? pattern(FILE_BYTES - CACHED + i) : 0);
     assert_int_equal(seen.closes, 1);
@@ -974,7 +976,7 @@ static void a_peer_is_not_closed_for_the_slowness_of_our_disk(void **state)
     free(bytes);
 }
 
-static void a_file_shorter_than_promised_closes_the_connection(void **state)
+static void a_truncated_file_closes_the_connection(void **state)
 {
     static const uint32_t lengths[] = {100, 100000};
 
@@ -988,7 +990,7 @@ static void a_file_shorter_than_promised_closes_the_connection(void **state)
         do
             got = recv(fd, &byte, 1, 0);
         while (got > 0);
-        assert_true(got == 0 || errno == ECONNRESET); /* not the end of our patience */
+        assert_true(got == 0 || errno == ECONNRESET); /* not a timeout */
         close(fd);
         wait_until(&seen.released, 2 * (i + 1));
         assert_int_equal(seen.closes, i + 1);
@@ -996,9 +998,9 @@ static void a_file_shorter_than_promised_closes_the_connection(void **state)
     still_serves();
 }
 
-/* ---- numbers ---- */
+/* ---- connection counts ---- */
 
-#define DESCRIPTORS 8192 /* both ends of a connection are ours */
+#define DESCRIPTORS 8192 /* this process has both ends of each connection */
 
 static rlim_t files_max(void)
 {
@@ -1008,7 +1010,7 @@ static rlim_t files_max(void)
     return limit.rlim_cur;
 }
 
-/* Listeners take their number of connections from the limit as it is when they are made. */
+/* A listener derives its descriptor limit from RLIMIT_NOFILE when it is created. */
 static void raise_files_max(void)
 {
     struct rlimit limit;
@@ -1055,7 +1057,7 @@ static void running_out_of_descriptors_delays_connections_only(void **state)
     close(lowest);
     tight = limit;
     tight.rlim_cur = (rlim_t)lowest;
-    logger_set_fd(-1); /* the line about it is not of interest */
+    logger_set_fd(-1); /* hide the expected log line */
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &tight), 0);
     for (unsigned i = 0; i < 8; i++) {
         client_connect_fd(fds[i]);
@@ -1100,7 +1102,7 @@ static void connections_over_the_limit_of_an_address_are_closed_until_others_lea
     close(fds[2]);
 }
 
-static void connections_of_our_own_are_served_and_not_counted(void **state)
+static void internal_connections_are_served_and_not_counted(void **state)
 {
     int fds[2];
 
@@ -1112,12 +1114,12 @@ static void connections_of_our_own_are_served_and_not_counted(void **state)
     assert_int_equal(listener_connections(net.listener), 0);
     manual_clock_advance_ms(&net.clock, 100 * (int64_t)IDLE_MS);
     still_serves();
-    poll(NULL, 0, 1100); /* idle ones are looked for every second */
+    poll(NULL, 0, 1100); /* the idle check runs once a second */
     send_frame(fds[1], "C", 1);
     expect_closed(fds[1]);
 }
 
-/* The descriptor of this very process that is connected with the client's. */
+/* Returns this process's descriptor for the other end of the client's connection. */
 static int server_side_of(int client)
 {
     struct sockaddr_in local, peer;
@@ -1142,7 +1144,7 @@ static int option_of(int fd, int level, int option)
     return value;
 }
 
-static void answers_leave_at_once_and_the_kernel_looks_for_peers_that_have_vanished(void **state)
+static void connections_have_nodelay_and_keepalive(void **state)
 {
     int fd = client_connect();
 
@@ -1201,7 +1203,7 @@ static void connections_over_the_limit_wait_until_others_leave(void **state)
     close(fds[1]);
 }
 
-static void stopping_ends_everything_under_way(void **state)
+static void stopping_ends_everything_in_progress(void **state)
 {
     uint8_t *body = body_of('L', 100000);
     uint8_t prefix[4];
@@ -1233,39 +1235,39 @@ static void stopping_ends_everything_under_way(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        NET_TEST(lengths_that_cannot_be_close_the_connection),
+        NET_TEST(invalid_lengths_close_the_connection),
         NET_TEST(a_claimed_length_takes_no_memory_before_bytes_come),
         NET_TEST(a_peer_that_leaves_in_the_middle_of_a_body_holds_nothing),
         NET_TEST(a_peer_that_reads_nothing_stops_being_read_and_is_closed),
-        NET_TEST(silence_closes_unless_a_request_is_being_served),
+        NET_TEST(an_idle_connection_is_closed_unless_a_request_is_being_served),
         cmocka_unit_test_setup_teardown(large_frames_wait_for_each_other_when_memory_is_short,
                                         setup_short_of_memory, teardown),
         cmocka_unit_test_setup_teardown(halves_of_small_frames_stay_in_their_sockets_when_memory_is_short,
                                         setup_short_of_memory, teardown),
-        cmocka_unit_test_setup_teardown(who_sends_nothing_while_others_wait_for_its_memory_is_closed,
+        cmocka_unit_test_setup_teardown(a_stalled_peer_is_closed_while_others_wait_for_its_memory,
                                         setup_short_of_memory, teardown),
         NET_TEST(frames_split_at_every_byte_arrive_whole),
-        NET_TEST(frames_of_every_size_come_back_as_they_went),
-        NET_TEST(many_frames_in_one_write_are_all_answered_in_order),
-        NET_TEST(answers_leave_in_the_order_of_requests_however_they_are_completed),
+        NET_TEST(frames_of_every_size_are_echoed_unchanged),
+        NET_TEST(many_frames_in_one_write_get_their_responses_in_order),
+        NET_TEST(responses_are_sent_in_request_order_however_they_complete),
         NET_TEST(frames_received_together_stay_in_place_until_all_were_offered),
-        NET_TEST(who_sends_nothing_more_still_gets_its_answers),
+        NET_TEST(a_half_closed_peer_still_gets_its_responses),
         NET_TEST(a_frame_that_must_wait_is_offered_again_and_keeps_its_place),
-        NET_TEST(closing_inside_a_callback_drops_what_is_behind),
+        NET_TEST(closing_inside_a_callback_drops_later_frames),
         NET_TEST(frames_of_all_sizes_follow_each_other),
         NET_TEST(file_ranges_arrive_between_their_bytes_hot_or_cold),
-        NET_TEST(a_peer_is_not_closed_for_the_slowness_of_our_disk),
-        NET_TEST(a_file_shorter_than_promised_closes_the_connection),
+        NET_TEST(a_slow_disk_does_not_close_the_connection),
+        NET_TEST(a_truncated_file_closes_the_connection),
         NET_TEST(an_idle_connection_takes_less_than_a_kilobyte),
         NET_TEST(running_out_of_descriptors_delays_connections_only),
         cmocka_unit_test_setup_teardown(
             connections_over_the_limit_of_an_address_are_closed_until_others_leave, setup_few, teardown),
-        cmocka_unit_test_setup_teardown(connections_of_our_own_are_served_and_not_counted, setup, teardown),
-        NET_TEST(answers_leave_at_once_and_the_kernel_looks_for_peers_that_have_vanished),
+        cmocka_unit_test_setup_teardown(internal_connections_are_served_and_not_counted, setup, teardown),
+        NET_TEST(connections_have_nodelay_and_keepalive),
         NET_TEST(clients_on_this_machine_are_not_paced),
         cmocka_unit_test_setup_teardown(connections_over_the_limit_wait_until_others_leave, setup_two,
                                         teardown),
-        NET_TEST(stopping_ends_everything_under_way),
+        NET_TEST(stopping_ends_everything_in_progress),
     };
 
     raise_files_max();

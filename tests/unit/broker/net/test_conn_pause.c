@@ -1,5 +1,5 @@
-/* Muted connections, those that end politely, and the limits before a login.  Frames say by their first byte
- * what their owner does. */
+/* Muted connections, delayed closes, and the limits before authentication. The first byte of each frame
+ * tells the owner what to do. */
 #include "broker/net/conn_internal.h"
 #include "broker/net/loop_internal.h"
 #include "common/bytes.h"
@@ -38,7 +38,7 @@ struct fixture {
     struct sockaddr_storage peer;
     int client;
     int server;
-    struct conn *conn; /* of the loop's thread */
+    struct conn *conn; /* owned by the loop's thread */
     _Atomic unsigned frames;
     _Atomic unsigned closes;
     _Atomic unsigned measured;
@@ -46,7 +46,7 @@ struct fixture {
 
 static struct fixture fixture;
 
-static void answer(struct response_slot *slot, const void *bytes, size_t length)
+static void respond(struct response_slot *slot, const void *bytes, size_t length)
 {
     struct buf buf;
 
@@ -56,8 +56,8 @@ static void answer(struct response_slot *slot, const void *bytes, size_t length)
     buf_free(&buf);
 }
 
-/* 'M': answers and mutes, 'X': answers and ends, 'F': accepts larger frames, 'T': measures, 'W': is answered
- * never. */
+/* 'M' responds and mutes, 'X' responds and ends, 'F' accepts larger frames, 'T' measures, and 'W' never
+ * gets a response. */
 static enum frame_verdict on_frame(struct conn *conn, uint8_t *frame, size_t length)
 {
     struct response_slot *slot = conn_slot_open(conn);
@@ -65,7 +65,7 @@ static enum frame_verdict on_frame(struct conn *conn, uint8_t *frame, size_t len
     fixture.frames++;
     if (frame[0] == 'W')
         return FRAME_TAKEN;
-    answer(slot, frame, length < 100 ? length : 100);
+    respond(slot, frame, length < 100 ? length : 100);
     if (frame[0] == 'M')
         conn_mute(conn, frame[1]);
     if (frame[0] == 'X')
@@ -124,7 +124,7 @@ static void nothing(void)
 {
 }
 
-/* All that was in the sockets before has been looked at. */
+/* Returns once the loop has processed everything that was in the sockets. */
 static void let_turns_pass(void)
 {
     for (int turns = 0; turns < 3; turns++)
@@ -186,7 +186,7 @@ static void send_frame(const char *text, uint8_t argument)
     assert_int_equal(send(fixture.client, frame, 4 + length, MSG_NOSIGNAL), 4 + length);
 }
 
-static void expect_answer(char first)
+static void expect_response(char first)
 {
     uint8_t prefix[4];
     uint8_t body[100];
@@ -206,7 +206,7 @@ static void expect_silence(void)
     assert_int_equal(errno, EAGAIN);
 }
 
-/* A reset would be an error. */
+/* Expects an orderly close, not a reset. */
 static void expect_end(void)
 {
     uint8_t byte;
@@ -224,19 +224,19 @@ static void wait_for_close(void)
 
 /* ---- the tests ---- */
 
-static void a_muted_connection_answers_and_is_not_served_until_its_time_is_over(void **state)
+static void a_muted_connection_responds_but_is_not_read_until_the_mute_ends(void **state)
 {
     (void)state;
     send_frame("M.", PAUSE_MS);
     send_frame("E.", 0); /* received together with the first */
     on_loop(open_conn);
-    expect_answer('M');
+    expect_response('M');
     send_frame("E.", 0); /* stays in the socket */
     expect_silence();
     assert_int_equal(fixture.frames, 1);
     manual_clock_advance_ms(&fixture.clock, PAUSE_MS);
-    expect_answer('E');
-    expect_answer('E');
+    expect_response('E');
+    expect_response('E');
 }
 
 static void mute_longer(void)
@@ -246,19 +246,19 @@ static void mute_longer(void)
     conn_mute(fixture.conn, 0);
 }
 
-static void the_later_end_of_two_counts(void **state)
+static void the_later_of_two_mutes_wins(void **state)
 {
     (void)state;
     on_loop(open_conn);
     send_frame("M.", PAUSE_MS);
-    expect_answer('M');
+    expect_response('M');
     on_loop(mute_longer);
     send_frame("E.", 0);
     manual_clock_advance_ms(&fixture.clock, PAUSE_MS);
     poll(NULL, 0, 2 * PAUSE_MS); /* a timer that is due would have expired */
     expect_silence();
     manual_clock_advance_ms(&fixture.clock, PAUSE_MS);
-    expect_answer('E');
+    expect_response('E');
 }
 
 static void mute_for_ever(void)
@@ -272,7 +272,7 @@ static void a_muted_connection_is_not_idle_and_ends_with_its_peer(void **state)
     on_loop(open_conn);
     on_loop(mute_for_ever);
     manual_clock_advance_ms(&fixture.clock, IDLE_MS + STALL_MS + 1000);
-    poll(NULL, 0, 1100); /* the check comes once a second */
+    poll(NULL, 0, 1100); /* the check runs once a second */
     let_turns_pass();
     assert_int_equal(fixture.closes, 0);
     close(fixture.client);
@@ -284,12 +284,12 @@ static void a_muted_connection_is_not_idle_and_ends_with_its_peer(void **state)
     }
 }
 
-static void what_a_peer_sent_before_it_left_is_served_when_the_time_is_over(void **state)
+static void frames_sent_before_a_close_are_served_when_the_mute_ends(void **state)
 {
     (void)state;
     on_loop(open_conn);
     send_frame("M.", PAUSE_MS);
-    expect_answer('M');
+    expect_response('M');
     send_frame("E.", 0);
     close(fixture.client);
     fixture.client = -1;
@@ -323,37 +323,37 @@ static void a_muted_connection_leaves_the_memory_for_frames_to_others(void **sta
         assert_true(sent > 0);
         at += (size_t)sent;
     }
-    expect_answer('E');
+    expect_response('E');
 }
 
-static void an_ending_connection_answers_late_ignores_the_rest_and_closes(void **state)
+static void an_ending_connection_responds_late_ignores_the_rest_and_closes(void **state)
 {
     (void)state;
     on_loop(open_conn);
     send_frame("X.", PAUSE_MS);
     send_frame("E.", 0);
     expect_silence();
-    send_frame("E.", 0); /* unread it would make the kernel drop the answer */
+    send_frame("E.", 0); /* if left unread, it would make the kernel drop the response */
     expect_silence();
     assert_int_equal(fixture.closes, 0);
     manual_clock_advance_ms(&fixture.clock, PAUSE_MS);
-    expect_answer('X');
+    expect_response('X');
     expect_end();
     assert_int_equal(fixture.frames, 1);
 }
 
-static void what_is_not_answered_by_then_does_not_hold_up_the_end(void **state)
+static void an_unfilled_slot_does_not_delay_the_close(void **state)
 {
     (void)state;
     on_loop(open_conn);
     send_frame("E.", 0);
     send_frame("W.", 0);
     send_frame("X.", 0);
-    expect_answer('E');
+    expect_response('E');
     expect_end();
 }
 
-static void frames_are_small_until_the_login(void **state)
+static void frames_are_small_until_authentication(void **state)
 {
     static uint8_t large[4 + LOGIN_BYTES_MAX + 1] = {0, 0, LOGIN_BYTES_MAX >> 8, (LOGIN_BYTES_MAX & 0xff) + 1,
                                                      'E'};
@@ -363,12 +363,12 @@ static void frames_are_small_until_the_login(void **state)
     fixture.context.limits.login_delay_ms = PAUSE_MS;
     on_loop(open_conn);
     send_frame("F.", 0);
-    expect_answer('F');
+    expect_response('F');
     assert_int_equal(send(fixture.client, large, sizeof large, 0), sizeof large);
-    expect_answer('E');
+    expect_response('E');
 }
 
-static void a_larger_one_closes_after_the_delay(void **state)
+static void a_larger_frame_closes_after_the_delay(void **state)
 {
     static const uint8_t starts[][4] = {{0, 0, 4, 0}, {0xff, 0xff, 0xff, 0xff}, {0x16, 3, 1, 0}};
 
@@ -391,20 +391,20 @@ static void a_larger_one_closes_after_the_delay(void **state)
     }
 }
 
-static void sending_is_measured_for_who_asks(void **state)
+static void sending_is_measured_on_request(void **state)
 {
     (void)state;
     on_loop(open_conn);
     send_frame("E.", 0);
-    expect_answer('E');
+    expect_response('E');
     let_turns_pass();
     assert_int_equal(fixture.measured, 0);
     send_frame("T.", 1);
-    expect_answer('T');
+    expect_response('T');
     let_turns_pass();
     assert_int_equal(fixture.measured, 1);
     send_frame("T.", 0);
-    expect_answer('T');
+    expect_response('T');
     let_turns_pass();
     assert_int_equal(fixture.measured, 1);
 }
@@ -418,21 +418,21 @@ static bool note_facts(struct conn *conn, void *arg)
     return true;
 }
 
-static void visit_conns(void)
+static void list_conns(void)
 {
     loop_each_conn(fixture.loop, 0, note_facts, &facts);
-    loop_each_conn(fixture.loop, 0, note_facts, NULL); /* a closed one is none */
+    loop_each_conn(fixture.loop, 0, note_facts, NULL); /* a closed connection is not listed */
 }
 
-static void a_connection_tells_what_it_has_done(void **state)
+static void a_connection_reports_its_statistics(void **state)
 {
     (void)state;
     on_loop(open_conn);
     manual_clock_advance_ms(&fixture.clock, 500);
     send_frame("E.", 0);
-    expect_answer('E');
+    expect_response('E');
     manual_clock_advance_ms(&fixture.clock, 300);
-    on_loop(visit_conns);
+    on_loop(list_conns);
     assert_true(facts.id > 0);
     assert_int_equal(facts.age_ms, 800);
     assert_int_equal(facts.idle_ms, 300);
@@ -493,17 +493,17 @@ static void hosts_are_written_as_java_does(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        PAUSE_TEST(a_muted_connection_answers_and_is_not_served_until_its_time_is_over),
-        PAUSE_TEST(the_later_end_of_two_counts),
+        PAUSE_TEST(a_muted_connection_responds_but_is_not_read_until_the_mute_ends),
+        PAUSE_TEST(the_later_of_two_mutes_wins),
         PAUSE_TEST(a_muted_connection_is_not_idle_and_ends_with_its_peer),
-        PAUSE_TEST(what_a_peer_sent_before_it_left_is_served_when_the_time_is_over),
+        PAUSE_TEST(frames_sent_before_a_close_are_served_when_the_mute_ends),
         PAUSE_TEST(a_muted_connection_leaves_the_memory_for_frames_to_others),
-        PAUSE_TEST(an_ending_connection_answers_late_ignores_the_rest_and_closes),
-        PAUSE_TEST(what_is_not_answered_by_then_does_not_hold_up_the_end),
-        PAUSE_TEST(frames_are_small_until_the_login),
-        PAUSE_TEST(a_larger_one_closes_after_the_delay),
-        PAUSE_TEST(sending_is_measured_for_who_asks),
-        PAUSE_TEST(a_connection_tells_what_it_has_done),
+        PAUSE_TEST(an_ending_connection_responds_late_ignores_the_rest_and_closes),
+        PAUSE_TEST(an_unfilled_slot_does_not_delay_the_close),
+        PAUSE_TEST(frames_are_small_until_authentication),
+        PAUSE_TEST(a_larger_frame_closes_after_the_delay),
+        PAUSE_TEST(sending_is_measured_on_request),
+        PAUSE_TEST(a_connection_reports_its_statistics),
         PAUSE_TEST(hosts_are_written_as_java_does),
     };
 

@@ -1,4 +1,4 @@
-/* Encrypted connections, from the listener's socket to its frames: what is sent comes back as it was. */
+/* TLS connections from the listener's socket to the frames: everything sent is echoed unchanged. */
 #include "broker/net/listener.h"
 #include "common/auth/tls.h"
 #include "common/bytes.h"
@@ -40,14 +40,14 @@ static uint8_t pattern(size_t at)
     return (uint8_t)(at * 31 + (at >> 8) * 7 + (at >> 16));
 }
 
-/* ---- the server: frames come back, "F" and a length as so many bytes of the file ---- */
+/* ---- the server: echoes frames; "F" and a length returns that many bytes of the file ---- */
 
 static void release(void *owner)
 {
     (void)owner;
 }
 
-static enum frame_verdict answer(struct conn *conn, uint8_t *frame, size_t length)
+static enum frame_verdict respond(struct conn *conn, uint8_t *frame, size_t length)
 {
     struct response_slot *slot = conn_slot_open(conn);
     struct response_slice slice = {2, stage.file, 0, 0, true, release, NULL};
@@ -72,7 +72,7 @@ static void ignore_close(struct conn *conn)
     (void)conn;
 }
 
-static const struct conn_owner owner = {.on_frame = answer, .on_close = ignore_close};
+static const struct conn_owner owner = {.on_frame = respond, .on_close = ignore_close};
 
 static struct tls_context *give_context(void *data)
 {
@@ -80,7 +80,7 @@ static struct tls_context *give_context(void *data)
     return tls_context_ref(stage.server);
 }
 
-/* ---- the stage ---- */
+/* ---- the fixture ---- */
 
 static void make_contexts(void)
 {
@@ -270,7 +270,7 @@ static uint8_t *pattern_of(size_t length)
 static const size_t lengths[] = {0, 1, 16379, 16380, 16381, 100000, 262140, 262141, 700000, 3000000};
 enum { LENGTHS = sizeof lengths / sizeof lengths[0] };
 
-static void frames_come_back_as_they_went(void **state)
+static void frames_are_echoed_unchanged(void **state)
 {
     struct transport clients[3];
     uint8_t *bytes = pattern_of(lengths[LENGTHS - 1]);
@@ -290,11 +290,11 @@ static void frames_come_back_as_they_went(void **state)
     free(bytes);
 }
 
-static void they_do_when_memory_is_short(void **state)
+static void frames_are_echoed_when_memory_is_short(void **state)
 {
     stage.frame_memory.bytes_max = 1;
     stage.frame_memory.bytes_held = 1;
-    frames_come_back_as_they_went(state);
+    frames_are_echoed_unchanged(state);
     assert_int_equal(stage.frame_memory.bytes_held, 1);
     assert_int_equal(stage.frame_memory.waiting, 0);
     stage.frame_memory.bytes_max = 0;
@@ -308,7 +308,7 @@ static void request_file(struct transport *client, size_t length)
     send_frame(client, frame, sizeof frame);
 }
 
-static void ranges_of_files_reach_who_reads_slowly(void **state)
+static void file_ranges_reach_a_slow_reader(void **state)
 {
     struct transport client = client_connect(4096);
 
@@ -321,7 +321,7 @@ static void ranges_of_files_reach_who_reads_slowly(void **state)
     transport_close(&client);
 }
 
-static void who_speaks_no_tls_is_turned_away(void **state)
+static void a_plaintext_client_is_rejected(void **state)
 {
     int fd = connect_socket(0);
     struct pollfd readable = {.fd = fd, .events = POLLIN};
@@ -334,7 +334,7 @@ static void who_speaks_no_tls_is_turned_away(void **state)
     assert_int_equal(send(fd, "\0\0\0\5hello", 9, MSG_NOSIGNAL), 9);
     do {
         assert_int_equal(poll(&readable, 1, PATIENCE_MS), 1);
-        got = recv(fd, bytes, sizeof bytes, 0); /* there may be an alert */
+        got = recv(fd, bytes, sizeof bytes, 0); /* there may be a TLS alert */
     } while (got > 0);
     assert_true(got == 0 || errno == ECONNRESET);
     close(fd);
@@ -349,10 +349,10 @@ static void who_speaks_no_tls_is_turned_away(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        ENCRYPTED_TEST(frames_come_back_as_they_went),
-        ENCRYPTED_TEST(they_do_when_memory_is_short),
-        ENCRYPTED_TEST(ranges_of_files_reach_who_reads_slowly),
-        ENCRYPTED_TEST(who_speaks_no_tls_is_turned_away),
+        ENCRYPTED_TEST(frames_are_echoed_unchanged),
+        ENCRYPTED_TEST(frames_are_echoed_when_memory_is_short),
+        ENCRYPTED_TEST(file_ranges_reach_a_slow_reader),
+        ENCRYPTED_TEST(a_plaintext_client_is_rejected),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
-/* Handshakes over a transport that does what it reads: 'A' agrees, 'W' waits to send before it goes on, 'F'
- * fails. */
+/* Handshakes over a scripted transport. It reads commands: 'A' succeeds, 'W' waits until it can send, and
+ * 'F' fails. */
 #include "broker/net/handshakes.h"
 #include "common/buf.h"
 #include "common/list.h"
@@ -64,7 +64,7 @@ static void script_close(struct transport *transport)
 
 static const struct transport_kind scripted = {.handshake = follow_script, .close = script_close};
 
-/* ---- one handshake, and who has asked for it ---- */
+/* ---- one handshake and its owner ---- */
 
 struct party {
     struct handshake handshake;
@@ -149,7 +149,7 @@ static int teardown(void **state)
 
 /* ---- the tests ---- */
 
-static void they_wait_for_the_peer_in_both_directions(void **state)
+static void handshakes_wait_for_the_peer_in_both_directions(void **state)
 {
     struct party parties[3];
 
@@ -188,7 +188,7 @@ static void a_peer_that_takes_too_long_fails(void **state)
     party_end(&quick);
 }
 
-static void all_fail_when_they_are_stopped(void **state)
+static void stopping_fails_all_handshakes(void **state)
 {
     struct party parties[4];
 
@@ -212,7 +212,7 @@ static void fill(int fd)
         continue;
 }
 
-static void when_there_are_too_many_the_silent_ones_go(void **state)
+static void silent_peers_are_dropped_when_there_are_too_many_handshakes(void **state)
 {
     static struct party parties[HANDSHAKES_MAX - 2];
     struct rlimit limit;
@@ -227,10 +227,10 @@ static void when_there_are_too_many_the_silent_ones_go(void **state)
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
     party_begin(&busy);
     fill(busy.transport.fd);
-    assert_int_equal(send(busy.client, "WW", 2, 0), 2); /* one to wait for, one that is not read */
+    assert_int_equal(send(busy.client, "WW", 2, 0), 2); /* the first makes it wait, the second stays unread */
     party_begin(&quiet);
     assert_false(handshakes_are_full(handshakes));
-    for (unsigned i = 0; i < HANDSHAKES_MAX - 2; i++) /* one silent peer after all of them */
+    for (unsigned i = 0; i < HANDSHAKES_MAX - 2; i++) /* they all share one silent peer */
         party_begin_on(&parties[i], -1, dup(quiet.client));
     assert_true(handshakes_are_full(handshakes));
     manual_clock_advance_ms(&clock_here, PEER_MS_MAX / 2);
@@ -285,10 +285,10 @@ static void a_cause_is_logged_once_a_minute(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        HANDSHAKE_TEST(they_wait_for_the_peer_in_both_directions),
+        HANDSHAKE_TEST(handshakes_wait_for_the_peer_in_both_directions),
         HANDSHAKE_TEST(a_peer_that_takes_too_long_fails),
-        HANDSHAKE_TEST(all_fail_when_they_are_stopped),
-        HANDSHAKE_TEST(when_there_are_too_many_the_silent_ones_go),
+        HANDSHAKE_TEST(stopping_fails_all_handshakes),
+        HANDSHAKE_TEST(silent_peers_are_dropped_when_there_are_too_many_handshakes),
         HANDSHAKE_TEST(a_cause_is_logged_once_a_minute),
     };
 

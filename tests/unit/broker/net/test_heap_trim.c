@@ -1,4 +1,4 @@
-/* When freed memory goes back to the system. */
+/* Tests when freed memory is returned to the system. */
 #include "broker/net/heap_trim.h"
 
 #include <setjmp.h>
@@ -10,7 +10,7 @@
 #define MB     ((size_t)1 << 20)
 #define MINUTE INT64_C(60000)
 
-static void memory_that_was_in_use_goes_once_it_stays_free(void **state)
+static void used_memory_is_returned_once_it_stays_free(void **state)
 {
     struct heap_trim trim = {0};
 
@@ -24,7 +24,7 @@ static void memory_that_was_in_use_goes_once_it_stays_free(void **state)
     assert_false(heap_trim_is_due(&trim, 50 * MB, 12000));
 }
 
-static void what_was_held_by_a_few_bytes_goes_later(void **state)
+static void pages_held_by_a_few_bytes_are_returned_later(void **state)
 {
     struct heap_trim trim = {0};
     int64_t last = 0;
@@ -60,8 +60,8 @@ static void a_small_heap_is_left_alone(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(memory_that_was_in_use_goes_once_it_stays_free),
-        cmocka_unit_test(what_was_held_by_a_few_bytes_goes_later),
+        cmocka_unit_test(used_memory_is_returned_once_it_stays_free),
+        cmocka_unit_test(pages_held_by_a_few_bytes_are_returned_later),
         cmocka_unit_test(a_small_heap_is_left_alone),
     };
 

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-static bool answers_ipv4(uint16_t port)
+static bool accepts_ipv4(uint16_t port)
 {
     struct sockaddr_in to = {
         .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -22,7 +22,7 @@ static bool answers_ipv4(uint16_t port)
     return answers;
 }
 
-static bool answers_ipv6(uint16_t port)
+static bool accepts_ipv6(uint16_t port)
 {
     struct sockaddr_in6 to = {
         .sin6_family = AF_INET6, .sin6_port = htons(port), .sin6_addr = in6addr_loopback};
@@ -45,7 +45,7 @@ static bool machine_has_ipv6(void)
     return has;
 }
 
-static void no_host_is_every_address_of_both_families(void **state)
+static void no_host_means_all_addresses_of_both_families(void **state)
 {
     static const char *const hosts[] = {NULL, "", "::"};
     struct listen_sockets sockets;
@@ -57,26 +57,26 @@ static void no_host_is_every_address_of_both_families(void **state)
         assert_int_equal(listen_sockets_open(hosts[i], 0, 8, NULL, &sockets), PST_OK);
         port = socket_port(sockets.fds[0]);
         assert_true(port > 0);
-        assert_true(answers_ipv4(port));
-        assert_int_equal(answers_ipv6(port), machine_has_ipv6());
+        assert_true(accepts_ipv4(port));
+        assert_int_equal(accepts_ipv6(port), machine_has_ipv6());
         listen_sockets_close(&sockets);
         assert_int_equal(sockets.count, 0);
     }
 }
 
-static void an_address_is_itself_only(void **state)
+static void an_address_binds_only_itself(void **state)
 {
     struct listen_sockets sockets;
 
     (void)state;
     assert_int_equal(listen_sockets_open("127.0.0.1", 0, 8, NULL, &sockets), PST_OK);
     assert_int_equal(sockets.count, 1);
-    assert_true(answers_ipv4(socket_port(sockets.fds[0])));
-    assert_false(answers_ipv6(socket_port(sockets.fds[0])));
+    assert_true(accepts_ipv4(socket_port(sockets.fds[0])));
+    assert_false(accepts_ipv6(socket_port(sockets.fds[0])));
     listen_sockets_close(&sockets);
 }
 
-/* Clients of a broker that starts are to try another one at once. */
+/* While a broker is starting, its clients should try another broker at once. */
 static void bound_sockets_refuse_until_they_listen(void **state)
 {
     struct listen_sockets sockets, others;
@@ -85,14 +85,14 @@ static void bound_sockets_refuse_until_they_listen(void **state)
     (void)state;
     assert_int_equal(listen_sockets_open("127.0.0.1", 0, 0, NULL, &sockets), PST_OK);
     port = socket_port(sockets.fds[0]);
-    assert_false(answers_ipv4(port));
+    assert_false(accepts_ipv4(port));
     assert_int_equal(listen_sockets_listen(&sockets, 8), PST_OK);
-    assert_true(answers_ipv4(port));
+    assert_true(accepts_ipv4(port));
     assert_int_equal(listen_sockets_open("127.0.0.1", port, 0, NULL, &others), PST_BUSY);
     listen_sockets_close(&sockets);
 }
 
-static void what_cannot_be_had_says_why(void **state)
+static void bind_failures_report_their_cause(void **state)
 {
     struct listen_sockets first, second;
 
@@ -101,17 +101,17 @@ static void what_cannot_be_had_says_why(void **state)
     assert_int_equal(listen_sockets_open("", socket_port(first.fds[0]), 8, NULL, &second), PST_BUSY);
     assert_int_equal(second.count, 0);
     assert_int_equal(listen_sockets_open("192.0.2.1", 0, 8, NULL, &second),
-                     PST_NOT_FOUND); /* for documentation */
+                     PST_NOT_FOUND); /* an address reserved for documentation */
     listen_sockets_close(&first);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(no_host_is_every_address_of_both_families),
-        cmocka_unit_test(an_address_is_itself_only),
+        cmocka_unit_test(no_host_means_all_addresses_of_both_families),
+        cmocka_unit_test(an_address_binds_only_itself),
         cmocka_unit_test(bound_sockets_refuse_until_they_listen),
-        cmocka_unit_test(what_cannot_be_had_says_why),
+        cmocka_unit_test(bind_failures_report_their_cause),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -22,7 +22,7 @@ struct named_timer {
 
 static struct loop *loop;
 static struct named_timer timers[4];
-static char expired[8]; /* the loop's until `expired_count` says so */
+static char expired[8]; /* owned by the loop until `expired_count` is updated */
 static _Atomic unsigned expired_count;
 
 static void note(struct loop_timer *timer)
@@ -40,9 +40,9 @@ static void start_timers(struct mail *mail)
     for (unsigned i = 0; i < 4; i++) {
         timers[i].name = (char)('a' + i);
         loop_timer_init(&timers[i].timer, note);
-        loop_timer_stop(loop, &timers[i].timer); /* idle: harmless */
+        loop_timer_stop(loop, &timers[i].timer); /* not running: no effect */
         loop_timer_start(loop, &timers[i].timer, 1);
-        loop_timer_start(loop, &timers[i].timer, delays_ms[i]); /* the second start counts */
+        loop_timer_start(loop, &timers[i].timer, delays_ms[i]); /* the second start wins */
     }
     loop_timer_stop(loop, &timers[2].timer);
 }
@@ -158,7 +158,7 @@ static void ping(uint16_t port)
     close(fd);
 }
 
-static void listeners_say_why_they_cannot_and_spread_what_they_accept(void **state)
+static void listeners_report_errors_and_spread_connections(void **state)
 {
     struct loop *loops[2];
     struct listener_settings settings = settings_for("127.0.0.1", 0);
@@ -205,7 +205,7 @@ int main(void)
         cmocka_unit_test(timers_expire_in_the_order_they_are_due_and_stopped_ones_never),
         cmocka_unit_test(mail_posted_before_the_stop_is_delivered_by_its_end),
         cmocka_unit_test(a_loop_that_never_started_stops_and_frees),
-        cmocka_unit_test(listeners_say_why_they_cannot_and_spread_what_they_accept),
+        cmocka_unit_test(listeners_report_errors_and_spread_connections),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

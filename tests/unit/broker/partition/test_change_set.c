@@ -1,4 +1,4 @@
-/* Who follows many partitions hears of those where something has happened, and of no others. */
+/* A change set reports exactly the partitions that have changed. */
 #include "broker/partition/change_set.h"
 #include "broker/partition/partition_internal.h"
 
@@ -61,7 +61,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* Takes the changed ones, which are these, in this order; -1 ends them. */
+/* Takes the changed entries and expects these indexes, in this order. The list ends with -1. */
 static void expect_changed(const int *indexes)
 {
     for (; *indexes >= 0; indexes++)
@@ -72,7 +72,7 @@ static void expect_changed(const int *indexes)
 
 #define EXPECT_CHANGED(...) expect_changed((const int[]){__VA_ARGS__, -1})
 
-static void all_are_new_then_only_what_changes(void **state)
+static void all_start_changed_then_only_changes_are_reported(void **state)
 {
     (void)state;
     EXPECT_CHANGED(0, 1, 2, 3);
@@ -85,11 +85,11 @@ static void all_are_new_then_only_what_changes(void **state)
     partition_notify(partitions[0]);
     watch_again(&watched[1]);
     partition_notify(partitions[3]);
-    watch_again(&watched[0]); /* after the others */
+    watch_again(&watched[0]); /* queued behind the others */
     EXPECT_CHANGED(1, 3, 0);
 }
 
-static void only_records_wake(void **state)
+static void only_records_wake_the_waiter(void **state)
 {
     (void)state;
     watch_wait(watch, &waiter);
@@ -99,14 +99,14 @@ static void only_records_wake(void **state)
     assert_int_equal(wakes, 0);
     partition_wake(partitions[0], NEWS_FOR_REPLICAS);
     assert_int_equal(wakes, 1);
-    partition_notify(partitions[3]); /* another leader, another log */
+    partition_notify(partitions[3]); /* as after a new leader or a new log */
     assert_int_equal(wakes, 2);
     watch_wait_end(watch, &waiter);
     partition_notify(partitions[3]);
     assert_int_equal(wakes, 2);
 }
 
-static void a_second_waiter_takes_the_place_of_the_first(void **state)
+static void a_second_waiter_replaces_the_first(void **state)
 {
     struct watch_waiter second = {note_wake};
 
@@ -119,26 +119,26 @@ static void a_second_waiter_takes_the_place_of_the_first(void **state)
     watch_wait_end(watch, &second);
 }
 
-static void a_partition_that_goes_away_is_let_go_and_told(void **state)
+static void a_deleted_partition_is_detached_and_reported(void **state)
 {
     (void)state;
     EXPECT_CHANGED(0, 1, 2, 3);
     watch_wait(watch, &waiter);
     assert_true(watch_covers(&watched[1], partitions[1]));
-    partition_wait_unused(partitions[1]); /* returns: nobody holds it */
+    partition_wait_unused(partitions[1]); /* returns, because the set holds no reference */
     assert_int_equal(wakes, 1);
     assert_false(watch_covers(&watched[1], partitions[1]));
     EXPECT_CHANGED(1);
     partition_notify(partitions[1]);
     assert_int_equal(watch_count(watch), 0);
     watch_remove(&watched[1]);
-    watch_add(watch, &watched[1], partitions[1]); /* somebody had found it just before */
+    watch_add(watch, &watched[1], partitions[1]); /* a lookup had found it just before */
     assert_false(watch_covers(&watched[1], partitions[1]));
     EXPECT_CHANGED(1);
     watch_wait_end(watch, &waiter);
 }
 
-static pthread_mutex_t registry = PTHREAD_MUTEX_INITIALIZER; /* for partitions[0] */
+static pthread_mutex_t registry = PTHREAD_MUTEX_INITIALIZER; /* guards partitions[0] */
 
 static struct partition *find_first(void)
 {
@@ -167,8 +167,8 @@ static void *replace_first(void *arg)
     return NULL;
 }
 
-/* What has no reference must not be touched when it is gone: for the sanitizers. */
-static void watchers_and_partitions_may_go_at_the_same_time(void **state)
+/* The set holds no reference, so it must not touch a freed partition. The sanitizers check this. */
+static void entries_and_partitions_may_be_removed_concurrently(void **state)
 {
     pthread_t thread;
 
@@ -219,11 +219,12 @@ static void a_partition_is_reported_in_the_step_that_removes_it(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(all_are_new_then_only_what_changes, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(only_records_wake, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_second_waiter_takes_the_place_of_the_first, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_partition_that_goes_away_is_let_go_and_told, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(watchers_and_partitions_may_go_at_the_same_time, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(all_start_changed_then_only_changes_are_reported, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(only_records_wake_the_waiter, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_second_waiter_replaces_the_first, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_deleted_partition_is_detached_and_reported, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(entries_and_partitions_may_be_removed_concurrently, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_partition_is_reported_in_the_step_that_removes_it, set_up,
                                         tear_down),
     };

@@ -1,4 +1,4 @@
-/* When broker 1's replica of a partition on brokers 1, 2 and 3 must not lead. */
+/* Tests when broker 1 must not lead a partition that has replicas on brokers 1, 2 and 3. */
 #include "broker/partition/leader_eligibility.h"
 
 #include <setjmp.h>
@@ -60,7 +60,7 @@ static void a_full_replica_returns_with_space_or_when_no_other_leads(void **stat
     assert_int_equal(replica_mark_wanted(partition, 1, &unopened), MARK_UNAVAILABLE);
 }
 
-static void a_lone_replica_is_never_marked(void **state)
+static void a_sole_replica_is_never_marked(void **state)
 {
     struct metadata_partition *partition = led_by(1, 1);
 
@@ -75,7 +75,7 @@ static void a_loss_is_over_after_rejoining_the_isr_under_the_mark(void **state)
     struct metadata_partition *partition = led_by(2, 3);
 
     (void)state;
-    assert_false(replica_loss_is_over(partition, 1, &incomplete)); /* the ISR of before the loss */
+    assert_false(replica_loss_is_over(partition, 1, &incomplete)); /* this is the ISR from before the loss */
     mark(1, MARK_INCOMPLETE);
     assert_true(replica_loss_is_over(partition, 1, &incomplete));
     assert_false(replica_loss_is_over(partition, 1, &(struct replica_condition){.loss = MARK_GAPS}));
@@ -120,7 +120,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_full_or_damaged_leader_yields_only_to_a_usable_replica_in_sync),
         cmocka_unit_test(a_full_replica_returns_with_space_or_when_no_other_leads),
-        cmocka_unit_test(a_lone_replica_is_never_marked),
+        cmocka_unit_test(a_sole_replica_is_never_marked),
         cmocka_unit_test(a_loss_is_over_after_rejoining_the_isr_under_the_mark),
         cmocka_unit_test(a_loss_is_over_if_the_leader_leaves_right_after_the_replica_has_rejoined),
         cmocka_unit_test(the_last_leader_stays_out_until_all_have_lost_records),

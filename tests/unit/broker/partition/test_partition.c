@@ -1,6 +1,5 @@
-/* Three replicas of a partition, with their real logs: what one leads the others take.
- *
- * Each has a node of its own; the test carries fetches and answers between them. */
+/* Three replicas of a partition with real logs. Each is on its own node, and the test carries Fetch
+ * requests and responses between them. */
 #include "broker/coordinator/marker.h"
 #include "broker/partition/isr_counts.h"
 #include "broker/partition/partition_internal.h"
@@ -32,8 +31,8 @@ static struct log_fixture logs[REPLICAS];
 static struct partition *partitions[REPLICAS];
 static struct partition_env envs[REPLICAS];
 static int32_t ids[REPLICAS] = {0, 1, 2};
-static struct metadata_partition assigned; /* the controller's last word */
-static unsigned wanted;                    /* proposals for the controller */
+static struct metadata_partition assigned; /* the controller's latest state */
+static unsigned wanted;                    /* number of ISR proposals */
 
 static struct replica_broker all_live(void *arg, int32_t broker_id)
 {
@@ -48,7 +47,7 @@ static void isr_wanted(void *arg, struct partition *partition)
     wanted++;
 }
 
-static void hear(int node)
+static void apply_metadata(int node)
 {
     partition_assign(partitions[node], &assigned, 2);
 }
@@ -78,7 +77,7 @@ static int set_up(void **state)
                                    .isr_wanted = isr_wanted};
         partitions[i] = partition_new(&envs[i], STR_LITERAL("t"), &topic_id, 0, logs[i].log);
         assert_non_null(partitions[i]);
-        hear(i);
+        apply_metadata(i);
     }
     return 0;
 }
@@ -101,7 +100,7 @@ static int tear_down(void **state)
 
 struct sent {
     struct partition_promise promise;
-    int16_t error; /* WAITS: nobody has heard */
+    int16_t error; /* WAITS while the ack is pending */
     uint32_t crc;
     int64_t base_offset;
 };
@@ -166,7 +165,7 @@ static size_t read_records(int node, int64_t offset, enum partition_view view, u
     return length;
 }
 
-/* One fetch of a follower, as far as the leader it believes in answers it. */
+/* Runs one fetch of a follower against the broker that it takes for the leader. */
 static enum follow_outcome fetch(int node)
 {
     static uint8_t records[BYTES_MAX];
@@ -222,7 +221,7 @@ static void expect_equal_logs(void)
             size_t other = read_records(i, offset, VIEW_END, theirs);
 
             assert_memory_equal(ours, theirs, other < length ? other : length);
-            length = other < length ? other : length; /* segments may end elsewhere */
+            length = other < length ? other : length; /* segment boundaries may differ */
         }
         for (; record_batch_read_header(ours + at, length - at, &info) == PST_OK; at += info.size_bytes)
             offset = info.last_offset + 1;
@@ -241,7 +240,7 @@ static void acks_all_waits_until_the_followers_have_it(void **state)
     assert_int_equal(produce(0, 3, &sent), APPEND_OK);
     assert_int_equal(fetch(1), FOLLOW_ON);
     assert_int_equal(fetch(2), FOLLOW_ON);
-    assert_int_equal(fetch(1), FOLLOW_ON); /* that says it has them */
+    assert_int_equal(fetch(1), FOLLOW_ON); /* this fetch reports that it has the records */
     assert_int_equal(sent.error, WAITS);
     assert_int_equal(log_offsets(logs[0].log).high_watermark, 0);
     assert_int_equal(fetch(2), FOLLOW_ON);
@@ -252,7 +251,7 @@ static void acks_all_waits_until_the_followers_have_it(void **state)
     expect_equal_logs();
 }
 
-static void a_promise_ends_in_time(void **state)
+static void a_pending_ack_times_out(void **state)
 {
     static struct sent sent, cancelled;
 
@@ -270,22 +269,22 @@ static void a_promise_ends_in_time(void **state)
     assert_int_equal(sent.error, KAFKA_REQUEST_TIMED_OUT);
 }
 
-static void a_new_epoch_of_the_same_leader_keeps_promises(void **state)
+static void a_new_epoch_of_the_same_leader_keeps_pending_acks(void **state)
 {
     static struct sent sent;
 
     (void)state;
     assert_int_equal(produce(0, 1, &sent), APPEND_OK);
     elect(0);
-    hear(0);
+    apply_metadata(0);
     assert_int_equal(sent.error, WAITS);
-    hear(1);
-    hear(2);
+    apply_metadata(1);
+    apply_metadata(2);
     all_fetch(2);
     assert_int_equal(sent.error, KAFKA_NONE);
 }
 
-static void a_lost_lead_ends_promises_and_cuts_the_log(void **state)
+static void lost_leadership_fails_pending_acks_and_truncates_the_log(void **state)
 {
     static struct sent kept, lost;
 
@@ -295,12 +294,12 @@ static void a_lost_lead_ends_promises_and_cuts_the_log(void **state)
     assert_int_equal(kept.error, KAFKA_NONE);
     assert_int_equal(produce(0, 2, &lost), APPEND_OK);
     elect(1);
-    hear(1);
+    apply_metadata(1);
     assert_int_equal(produce(1, 5, &kept), APPEND_OK);
-    assert_int_equal(fetch(2), FOLLOW_ON); /* neither it nor the former leader has heard */
-    hear(0);
+    assert_int_equal(fetch(2), FOLLOW_ON); /* neither it nor the old leader knows yet */
+    apply_metadata(0);
     assert_int_equal(lost.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
-    hear(2);
+    apply_metadata(2);
     all_fetch(4);
     assert_int_equal(kept.error, KAFKA_NONE);
     assert_int_equal(log_offsets(logs[0].log).end, 7);
@@ -324,14 +323,14 @@ static void a_truncation_that_stops_at_damage_withdraws_the_replica(void **state
     fputc(9, segment);
     fclose(segment);
     elect(1);
-    hear(1);
-    hear(0);
+    apply_metadata(1);
+    apply_metadata(0);
     assert_int_equal(fetch(0), FOLLOW_ON);
     assert_int_equal(log_offsets(logs[0].log).end, 0);
     assert_int_equal(partitions[0]->faults, PARTITION_INCOMPLETE);
 }
 
-static void a_laggard_is_given_up_once_the_controller_agrees(void **state)
+static void a_lagging_follower_leaves_the_isr_once_the_controller_agrees(void **state)
 {
     struct isr_proposal proposal;
     int32_t isr[2] = {0, 1};
@@ -351,18 +350,18 @@ static void a_laggard_is_given_up_once_the_controller_agrees(void **state)
     assert_int_equal(proposal.count, 2);
     assert_int_equal(proposal.members[1].id, 1);
     partition_isr_answered(partitions[0], &proposal, KAFKA_NOT_CONTROLLER, NULL);
-    assert_int_equal(wanted, 2); /* again */
+    assert_int_equal(wanted, 2); /* proposed again */
     assert_int_equal(sent.error, WAITS);
     partition_isr_answered(partitions[0], &proposal, KAFKA_NONE, &committed);
     assert_int_equal(sent.error, KAFKA_NONE);
     assert_int_equal(partition_check_write(partitions[0], true), KAFKA_NONE);
-    assert_int_equal(fetch(2), FOLLOW_ON); /* it comes back */
+    assert_int_equal(fetch(2), FOLLOW_ON); /* it rejoins */
     assert_int_equal(fetch(2), FOLLOW_ON);
     assert_true(partition_isr_proposal(partitions[0], &proposal));
     assert_int_equal(proposal.count, 3);
 }
 
-static void operators_see_who_lags(void **state)
+static void the_leader_reports_follower_lag(void **state)
 {
     struct isr_counts before = isr_counts();
     struct isr_proposal proposal;
@@ -400,15 +399,15 @@ static void operators_see_who_lags(void **state)
     assert_false(progress.followers[1].in_sync);
     assert_int_equal(isr_counts().shrinks, before.shrinks + 1);
     assert_int_equal(isr_counts().failures, before.failures + 1);
-    assigned.partition_epoch = 2; /* all are back, as the metadata says */
-    hear(0);
+    assigned.partition_epoch = 2; /* the metadata has the full ISR again */
+    apply_metadata(0);
     assert_int_equal(isr_counts().expands, before.expands + 1);
     elect(1);
-    hear(0);
+    apply_metadata(0);
     assert_int_equal(isr_counts().shrinks, before.shrinks + 1);
 }
 
-static void a_follower_knows_what_it_lacks(void **state)
+static void a_follower_reports_its_own_lag(void **state)
 {
     struct partition_progress progress;
     static struct sent sent;
@@ -425,8 +424,8 @@ static void a_follower_knows_what_it_lacks(void **state)
     assert_int_equal(progress.follower_count, 0);
 }
 
-/* A second connection may have taken it over while the first one had a request under way. */
-static void only_answers_to_the_last_asker_count(void **state)
+/* A second fetcher may take over the partition while the first has a request in flight. */
+static void only_responses_to_the_owning_fetcher_are_applied(void **state)
 {
     struct follow_position position;
     static struct sent sent;
@@ -436,16 +435,16 @@ static void only_answers_to_the_last_asker_count(void **state)
     partition_follow_by(partitions[1], &sent);
     assert_int_equal(fetch(1), FOLLOW_WHEN_TOLD);
     atomic_store(&partitions[1]->faults,
-                 PARTITION_HAS_GAPS); /* a log that awaits its deletion stays out of the ISR */
+                 PARTITION_HAS_GAPS); /* a log that awaits deletion stays out of the ISR */
     atomic_store(&partitions[1]->is_withdrawn, true);
     assert_false(partition_follow_position(partitions[1], &position));
     atomic_store(&partitions[1]->faults, 0);
     atomic_store(&partitions[1]->is_withdrawn, false);
     assert_true(partition_follow_position(partitions[1], &position));
     assert_int_equal(position.offset, 0);
-    elect(0); /* under a new epoch nobody has asked yet */
-    hear(0);
-    hear(1);
+    elect(0); /* a new epoch starts without an owning fetcher */
+    apply_metadata(0);
+    apply_metadata(1);
     assert_int_equal(fetch(1), FOLLOW_ON);
     assert_true(partition_follow_position(partitions[1], &position));
     assert_int_equal(position.offset, 3);
@@ -462,21 +461,21 @@ static bool catches_up_after(int64_t missing)
     return position.catches_up;
 }
 
-static void whoever_lacks_much_catches_up_until_nothing_is_missing(void **state)
+static void a_follower_far_behind_is_catching_up_until_it_has_everything(void **state)
 {
     static struct sent sent;
 
     (void)state;
     assert_int_equal(produce(0, 3, &sent), APPEND_OK);
     all_fetch(2);
-    assert_false(catches_up_after(7)); /* a few answers have it */
+    assert_false(catches_up_after(7)); /* a few responses cover that */
     assert_true(catches_up_after(1000));
     assert_true(catches_up_after(7));
     assert_false(catches_up_after(0));
 }
 
-/* The control thread has thousands of others to tell. */
-static void nobody_waits_for_a_log_that_is_being_cut(void **state)
+/* The control thread has thousands of other partitions to update. */
+static void an_assignment_is_deferred_during_a_truncation(void **state)
 {
     struct follow_position position;
     static struct sent sent;
@@ -485,27 +484,28 @@ static void nobody_waits_for_a_log_that_is_being_cut(void **state)
     assert_true(partition_follow_position(partitions[1], &position));
     partition_begin_taking(partitions[1]);
     elect(2);
-    hear(1);
+    apply_metadata(1);
     elect(1);
-    hear(1);
+    apply_metadata(1);
     assert_false(partition_is_led(partitions[1]));
     assert_int_equal(produce(1, 1, &sent), APPEND_STALE_LEADER);
     assert_false(partition_follow_position(partitions[1], &position));
     assert_true(position.put_off);
     partition_end_taking(partitions[1]);
-    assert_true(partition_is_led(partitions[1])); /* the last word counts */
+    assert_true(partition_is_led(partitions[1])); /* the last assignment wins */
     assert_int_equal(partition_leader_epoch(partitions[1]), assigned.leader_epoch);
     assert_false(partition_follow_position(partitions[1], &position));
     assert_false(position.put_off);
     assert_int_equal(produce(1, 1, &sent), APPEND_OK);
-    hear(0);
-    hear(2);
+    apply_metadata(0);
+    apply_metadata(2);
     all_fetch(2);
     assert_int_equal(sent.error, KAFKA_NONE);
 }
 
-/* Its leader does not hear of it at each fetch, since there is nothing to say. */
-static void who_has_everything_is_no_laggard_after_a_long_silence(void **state)
+/* An unchanged partition is left out of the follower's fetches, so the leader does not apply_metadata about
+ * it. */
+static void a_caught_up_follower_stays_in_the_isr_while_idle(void **state)
 {
     static struct sent sent;
 
@@ -526,8 +526,8 @@ static void who_has_everything_is_no_laggard_after_a_long_silence(void **state)
     partition_end_promises(partitions[0]);
 }
 
-/* It may have died since: nobody waits for it. */
-static void who_is_out_of_sync_has_to_come(void **state)
+/* The follower may have died since, so the leader does not wait for it. */
+static void a_follower_must_fetch_to_rejoin_the_isr(void **state)
 {
     int32_t isr[2] = {0, 1};
     static struct sent sent;
@@ -537,7 +537,7 @@ static void who_is_out_of_sync_has_to_come(void **state)
     assigned.isr = isr;
     assigned.isr_count = 2;
     assigned.partition_epoch++;
-    hear(0);
+    apply_metadata(0);
     for (int i = 0; i < 3; i++) {
         manual_clock_advance_ms(&logs[0].clock, LAG_MS);
         partition_tick(partitions[0]);
@@ -548,7 +548,7 @@ static void who_is_out_of_sync_has_to_come(void **state)
     assert_int_equal(sent.error, KAFKA_NONE);
 }
 
-static void without_other_replicas_the_mark_is_the_end(void **state)
+static void without_followers_the_high_watermark_is_the_end_offset(void **state)
 {
     static struct sent waits, done;
 
@@ -556,18 +556,18 @@ static void without_other_replicas_the_mark_is_the_end(void **state)
     assert_int_equal(produce(0, 1, &waits), APPEND_OK);
     assigned.replica_count = assigned.isr_count = 1;
     assigned.partition_epoch++;
-    hear(0);
+    apply_metadata(0);
     assert_int_equal(waits.error, KAFKA_NONE);
     assert_int_equal(produce(0, 1, &done), APPEND_OK);
     assert_int_equal(done.error, KAFKA_NONE);
     assert_int_equal(log_offsets(logs[0].log).high_watermark, 2);
-    assigned.replica_count = REPLICAS; /* and back: nobody has anything yet, but what was shown stays */
+    assigned.replica_count = REPLICAS; /* the followers return empty, but the high watermark stays */
     assigned.partition_epoch++;
-    hear(0);
+    apply_metadata(0);
     assert_int_equal(log_offsets(logs[0].log).high_watermark, 2);
 }
 
-/* ---- the leadership moves between an append and its acknowledgement ---- */
+/* ---- leadership moves between an append and its acknowledgement ---- */
 
 static void lose_leadership(enum delay_point point)
 {
@@ -575,11 +575,11 @@ static void lose_leadership(enum delay_point point)
         return;
     delay_point_hook = NULL;
     elect(1);
-    hear(0);
-    hear(1);
+    apply_metadata(0);
+    apply_metadata(1);
 }
 
-/* The new leader's records replace ours and are committed; then we lead again. */
+/* The new leader's records replace this broker's and are committed. Then this broker leads again. */
 static void lose_and_regain_leadership(enum delay_point point)
 {
     static struct sent other;
@@ -587,12 +587,12 @@ static void lose_and_regain_leadership(enum delay_point point)
     if (point == DELAY_BEFORE_APPEND)
         return;
     lose_leadership(point);
-    hear(2);
+    apply_metadata(2);
     assert_int_equal(produce(1, 5, &other), APPEND_OK);
     all_fetch(4);
     assert_int_equal(log_offsets(logs[0].log).high_watermark, 5);
     elect(0);
-    hear(0);
+    apply_metadata(0);
 }
 
 static void a_deposed_leader_acknowledges_nothing(void **state)
@@ -660,9 +660,9 @@ static void only_the_leader_reports_offsets(void **state)
     assert_int_equal(partition_start_everywhere(partitions[0], &start), KAFKA_NOT_LEADER_OR_FOLLOWER);
 }
 
-/* Leaders change while some have not heard; all replicas are in sync, so whoever is elected has what counts.
- */
-static void storms_lose_nothing(void **state)
+/* Leaders change before all replicas know. All replicas are in sync, so every elected leader has the
+ * committed records. */
+static void random_elections_lose_no_acknowledged_record(void **state)
 {
     static struct sent sent[SENT_MAX];
     static uint8_t records[BYTES_MAX];
@@ -677,7 +677,7 @@ static void storms_lose_nothing(void **state)
         if (dice_hit(&dice, 60))
             elect(node);
         else if (dice_hit(&dice, 8))
-            hear(node);
+            apply_metadata(node);
         else if (dice_hit(&dice, 3))
             (void)fetch(node);
         else if (partition_is_led(partitions[node]) &&
@@ -685,7 +685,7 @@ static void storms_lose_nothing(void **state)
             count++;
     }
     for (int i = 0; i < REPLICAS; i++)
-        hear(i);
+        apply_metadata(i);
     all_fetch(200);
     expect_equal_logs();
     for (unsigned i = 0; i < count; i++) {
@@ -707,31 +707,33 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(acks_all_waits_until_the_followers_have_it, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_promise_ends_in_time, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_new_epoch_of_the_same_leader_keeps_promises, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_lost_lead_ends_promises_and_cuts_the_log, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_pending_ack_times_out, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_new_epoch_of_the_same_leader_keeps_pending_acks, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(lost_leadership_fails_pending_acks_and_truncates_the_log, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_truncation_that_stops_at_damage_withdraws_the_replica, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(a_laggard_is_given_up_once_the_controller_agrees, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(operators_see_who_lags, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_follower_knows_what_it_lacks, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(only_answers_to_the_last_asker_count, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(whoever_lacks_much_catches_up_until_nothing_is_missing, set_up,
+        cmocka_unit_test_setup_teardown(a_lagging_follower_leaves_the_isr_once_the_controller_agrees, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(who_has_everything_is_no_laggard_after_a_long_silence, set_up,
+        cmocka_unit_test_setup_teardown(the_leader_reports_follower_lag, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_follower_reports_its_own_lag, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(only_responses_to_the_owning_fetcher_are_applied, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_follower_far_behind_is_catching_up_until_it_has_everything, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(who_is_out_of_sync_has_to_come, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(nobody_waits_for_a_log_that_is_being_cut, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(without_other_replicas_the_mark_is_the_end, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_caught_up_follower_stays_in_the_isr_while_idle, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_follower_must_fetch_to_rejoin_the_isr, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_assignment_is_deferred_during_a_truncation, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(without_followers_the_high_watermark_is_the_end_offset, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_deposed_leader_acknowledges_nothing, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_leader_that_is_back_does_not_acknowledge_truncated_records, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_duplicate_waits_like_the_first_attempt, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_deposed_leaders_marker_does_not_count, set_up, tear_down),
         cmocka_unit_test_setup_teardown(only_the_leader_reports_offsets, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(storms_lose_nothing, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(random_elections_lose_no_acknowledged_record, set_up, tear_down),
     };
 
-    logger_set_level(LOGGER_ERROR); /* cut logs are what this is about */
+    logger_set_level(LOGGER_ERROR); /* truncations are expected here */
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

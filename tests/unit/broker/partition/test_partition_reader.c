@@ -1,8 +1,8 @@
 /* Every way in which a reader waits, wakes and ends.
  *
- * The loop of most tests has no thread of its own: what is posted to it runs when the test says so, and the
- * test is "another thread" in between.  A reader is freed as soon as it is done, so the address sanitizer
- * finds whoever still refers to it. */
+ * In most tests the loop has no thread: its mail runs when the test calls turn(), and in between the test
+ * acts as another thread. A reader is freed as soon as it is done, so the address sanitizer catches any
+ * later use. */
 #include "broker/partition/partition_reader.h"
 #include "tests/support/held_workers.h"
 #include "tests/support/log_fixture.h"
@@ -21,13 +21,13 @@
 
 static const struct batch_spec one_record = {.count = 1, .value_bytes = 100, .timestamp_ms = FIXTURE_NOW_MS};
 
-/* ---- the stage ---- */
+/* ---- the fixture ---- */
 
 static struct log_fixture logs[PARTS];
 static struct partition *partitions[PARTS];
 static struct loop *loop;
 static struct list woken;
-static uint32_t batch_bytes; /* of one_record */
+static uint32_t batch_bytes; /* size of one_record */
 
 struct reading {
     struct partition_reader reader;
@@ -70,7 +70,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* On the caller's thread, whichever that is. */
+/* Appends on the calling thread. */
 static void append(int index)
 {
     struct log_append append = {.origin = APPEND_FROM_CLIENT};
@@ -82,7 +82,7 @@ static void append(int index)
     free(bytes);
 }
 
-/* Nothing of the log is in memory any more. */
+/* Evicts the whole log from memory. */
 static void make_cold(int index)
 {
     int64_t end = log_offsets(logs[index].log).end;
@@ -118,7 +118,7 @@ static void end_turn(void *arg)
     partition_readers_turn_end(arg);
 }
 
-/* All that has been posted, and what a loop does after it. */
+/* Delivers all posted mail, then does the loop's end-of-turn work. */
 static void turn(void)
 {
     on_loop(end_turn, &woken);
@@ -139,7 +139,7 @@ static void note_done(struct partition_reader *reader)
     free(reading);
 }
 
-/* Has no partitions yet. */
+/* Returns a reader without partitions. */
 static struct reading *empty_reading_new(void)
 {
     struct reading *reading = calloc(1, sizeof *reading);
@@ -155,7 +155,7 @@ static struct reading *empty_reading_new(void)
     return reading;
 }
 
-/* Reads both partitions from the start. */
+/* Returns a reader of both partitions from their start. */
 static struct reading *reading_new(void)
 {
     struct reading *reading = empty_reading_new();
@@ -211,7 +211,7 @@ static void nothing_is_read_under_an_epoch_that_was_not_checked(void **state)
     assert_int_equal(done.batches[0], 0);
 }
 
-static void what_is_there_is_read_at_once_in_order_and_within_the_limits(void **state)
+static void available_records_are_read_at_once_in_order_and_within_the_limits(void **state)
 {
     struct reading *reading;
 
@@ -232,7 +232,7 @@ static void what_is_there_is_read_at_once_in_order_and_within_the_limits(void **
     assert_int_equal(done.batches[1], 3);
 
     reading = reading_new();
-    reading->reader.bytes_max = 1; /* somebody has to get something */
+    reading->reader.bytes_max = 1; /* the first batch is returned anyway */
     on_loop(start, reading);
     assert_int_equal(done.batches[0], 1);
     assert_int_equal(done.batches[1], 0);
@@ -244,7 +244,7 @@ static bool never(struct reader_part *part)
     return part->partition != partitions[1];
 }
 
-static void nobody_waits_beside_a_partition_that_cannot_be_read(void **state)
+static void an_unreadable_partition_ends_the_read_at_once(void **state)
 {
     struct reading *reading = reading_new();
 
@@ -333,7 +333,7 @@ static void a_deleted_partition_ends_the_waiting(void **state)
     assert_int_equal(done.times, 1);
     assert_int_equal(done.status[0], PST_OK);
     assert_int_equal(done.status[1], PST_NOT_FOUND);
-    partition_wait_unused(partitions[1]); /* nobody has kept it */
+    partition_wait_unused(partitions[1]); /* no reference is left */
 }
 
 static void a_log_may_be_exchanged_while_it_waits(void **state)
@@ -359,7 +359,7 @@ static void a_log_may_be_exchanged_while_it_waits(void **state)
     log_fixture_free(&other);
 }
 
-static void cancelled_it_is_done_at_once(void **state)
+static void a_cancelled_reader_is_done_at_once(void **state)
 {
     struct reading *reading = reading_new();
 
@@ -373,7 +373,7 @@ static void cancelled_it_is_done_at_once(void **state)
     assert_int_equal(done.times, 1);
 }
 
-static void cancelled_after_it_was_woken_it_is_done_when_nobody_refers_to_it(void **state)
+static void a_reader_cancelled_after_a_wake_up_is_done_once_unreferenced(void **state)
 {
     struct reading *reading = reading_new();
     struct step step = {{.deliver = run_step}, cancel, reading};
@@ -390,7 +390,7 @@ static void cancelled_after_it_was_woken_it_is_done_when_nobody_refers_to_it(voi
     reading->parts[1].offset = 1;
     on_loop(start, reading);
     loop_post(loop, &step.mail);
-    append(0); /* the mail is after that of the step */
+    append(0); /* its mail is queued behind the step's */
     turn();
     assert_int_equal(done.times, 2);
     assert_true(done.cancelled);
@@ -398,7 +398,7 @@ static void cancelled_after_it_was_woken_it_is_done_when_nobody_refers_to_it(voi
 
 static struct watched watched[PARTS];
 
-/* All that has changed and is not there yet, as a fetch session does. */
+/* Adds each changed partition that the reader lacks, as a fetch session does. */
 static void add_watched(struct partition_reader *reader)
 {
     struct reading *reading = CONTAINER_OF(reader, struct reading, reader);
@@ -425,7 +425,7 @@ static struct reading *watching_new(struct watch *watch)
     return reading;
 }
 
-static void with_a_watch_it_looks_at_what_has_changed(void **state)
+static void with_a_change_set_only_changed_partitions_are_read(void **state)
 {
     struct watch *watch = watch_new();
 
@@ -438,7 +438,7 @@ static void with_a_watch_it_looks_at_what_has_changed(void **state)
     for (int turns = 1; turns <= 2; turns++) {
         on_loop(start, watching_new(watch));
         turn();
-        assert_int_equal(done.times, turns - 1); /* it waits, though it has no parts */
+        assert_int_equal(done.times, turns - 1); /* it waits although it has no parts */
         append(1);
         turn();
         assert_int_equal(done.times, turns);
@@ -450,8 +450,8 @@ static void with_a_watch_it_looks_at_what_has_changed(void **state)
     watch_unref(watch);
 }
 
-/* As a replica's session knows one at first: it was named, and not yet answered. */
-static void what_a_watch_does_not_hear_of_yet_wakes_it_too(void **state)
+/* A follower's session starts like this: the partition was requested, but has not had a response yet. */
+static void a_partition_not_yet_in_the_change_set_also_wakes_the_reader(void **state)
 {
     struct watch *watch = watch_new();
 
@@ -471,7 +471,7 @@ static void what_a_watch_does_not_hear_of_yet_wakes_it_too(void **state)
 
 /* ---- cold ---- */
 
-static void what_is_cold_is_warmed_by_a_worker(void **state)
+static void cold_data_is_loaded_by_a_worker(void **state)
 {
     struct worker_hold hold;
     struct workers *workers = held_workers_new(&hold);
@@ -483,7 +483,7 @@ static void what_is_cold_is_warmed_by_a_worker(void **state)
     make_cold(1);
     reading->reader.workers = workers;
     on_loop(start, reading);
-    append(0); /* changes nothing for one who does not wait for it */
+    append(0); /* no effect, because the reader is not parked */
     turn();
     assert_int_equal(done.times, 0);
     held_workers_release(&hold, workers);
@@ -494,7 +494,7 @@ static void what_is_cold_is_warmed_by_a_worker(void **state)
     workers_free(workers);
 }
 
-static void woken_while_warming_it_looks_after_that(void **state)
+static void a_reader_woken_while_warming_reads_afterwards(void **state)
 {
     struct worker_hold hold;
     struct workers *workers = held_workers_new(&hold);
@@ -521,7 +521,7 @@ static void woken_while_warming_it_looks_after_that(void **state)
     workers_free(workers);
 }
 
-static void abandoned_while_warming_it_is_done_when_the_worker_is(void **state)
+static void a_reader_cancelled_while_warming_waits_for_the_worker(void **state)
 {
     struct worker_hold hold;
     struct workers *workers = held_workers_new(&hold);
@@ -558,7 +558,7 @@ static void note_over(struct partition_reader *reader)
     is_over = true;
 }
 
-static void it_ends_when_its_time_is_over(void **state)
+static void a_reader_times_out(void **state)
 {
     struct reading *reading = reading_new();
     struct step step = {{.deliver = run_step}, start, reading};
@@ -578,15 +578,15 @@ static void it_ends_when_its_time_is_over(void **state)
     loop_stop(loop);
     assert_int_equal(done.times, 1);
     assert_false(done.cancelled);
-    assert_int_equal(done.batches[0], 1); /* what there is */
+    assert_int_equal(done.batches[0], 1); /* it returns what is available */
 }
 
 #define APPENDS 3000
 
-/* Reads on from where it was; beside it a reader that never gets enough and is cancelled each time. */
+/* `follower` keeps reading from where it stopped. `idler` never gets enough, and is cancelled each time. */
 static struct reading *follower;
 static struct reading *idler;
-static int64_t next_offsets[PARTS]; /* the loop's */
+static int64_t next_offsets[PARTS]; /* owned by the loop */
 static _Atomic int64_t followed;    /* their sum */
 
 static void follow(void);
@@ -643,7 +643,7 @@ static void no_append_is_missed_while_others_append(void **state)
     loop_post(loop, &begin.mail);
     for (int i = 1; i <= APPENDS; i++) {
         append(i % PARTS);
-        for (int ms = 0; i % 5 == 0 && followed < i; ms++) { /* now and then it has to wait */
+        for (int ms = 0; i % 5 == 0 && followed < i; ms++) { /* sometimes let the reader park */
             assert_true(ms < PATIENCE_MS);
             poll(NULL, 0, ms > 100);
         }
@@ -658,22 +658,22 @@ static void no_append_is_missed_while_others_append(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(what_is_there_is_read_at_once_in_order_and_within_the_limits),
+        TEST(available_records_are_read_at_once_in_order_and_within_the_limits),
         TEST(nothing_is_read_under_an_epoch_that_was_not_checked),
-        TEST(nobody_waits_beside_a_partition_that_cannot_be_read),
+        TEST(an_unreadable_partition_ends_the_read_at_once),
         TEST(an_append_on_its_own_loop_wakes_it_at_the_end_of_the_turn),
         TEST(an_append_on_another_thread_wakes_it_by_mail),
         TEST(too_little_does_not_end_the_waiting),
         TEST(a_deleted_partition_ends_the_waiting),
         TEST(a_log_may_be_exchanged_while_it_waits),
-        TEST(with_a_watch_it_looks_at_what_has_changed),
-        TEST(what_a_watch_does_not_hear_of_yet_wakes_it_too),
-        TEST(cancelled_it_is_done_at_once),
-        TEST(cancelled_after_it_was_woken_it_is_done_when_nobody_refers_to_it),
-        TEST(what_is_cold_is_warmed_by_a_worker),
-        TEST(woken_while_warming_it_looks_after_that),
-        TEST(abandoned_while_warming_it_is_done_when_the_worker_is),
-        TEST(it_ends_when_its_time_is_over),
+        TEST(with_a_change_set_only_changed_partitions_are_read),
+        TEST(a_partition_not_yet_in_the_change_set_also_wakes_the_reader),
+        TEST(a_cancelled_reader_is_done_at_once),
+        TEST(a_reader_cancelled_after_a_wake_up_is_done_once_unreferenced),
+        TEST(cold_data_is_loaded_by_a_worker),
+        TEST(a_reader_woken_while_warming_reads_afterwards),
+        TEST(a_reader_cancelled_while_warming_waits_for_the_worker),
+        TEST(a_reader_times_out),
         TEST(no_append_is_missed_while_others_append),
     };
 

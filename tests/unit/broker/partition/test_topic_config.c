@@ -1,4 +1,4 @@
-/* What a topic's own settings and the broker's options come to. */
+/* The effective values that result from a topic's overrides and the broker's options. */
 #include "broker/partition/topic_config.h"
 
 #include <setjmp.h>
@@ -11,7 +11,7 @@ struct setting {
     const char *name, *value;
 };
 
-/* `overrides` ends with a name that is NULL. */
+/* `overrides` ends with a NULL name. */
 static struct str get(const void *overrides, struct str name)
 {
     for (const struct setting *setting = overrides; setting->name != NULL; setting++) {
@@ -49,7 +49,7 @@ static void the_default_level_of_a_codec_is_kafkas(void **state)
         {{{"compression.type", "lz4"}}, COMPRESS_LEVEL_DEFAULT}, /* the fast compressor */
         {{{"compression.type", "lz4"}, {"compression.lz4.level", "9"}}, COMPRESS_LEVEL_DEFAULT},
         {{{"compression.type", "lz4"}, {"compression.lz4.level", "8"}}, 8},
-        {{{"compression.type", "gzip"}}, -1}, /* zlib's own */
+        {{{"compression.type", "gzip"}}, -1}, /* zlib's default */
         {{{"compression.type", "zstd"}}, 3},
         {{{"compression.type", " zstd\t"}, {"compression.zstd.level", "\t-5 "}}, -5},
     };
@@ -59,7 +59,7 @@ static void the_default_level_of_a_codec_is_kafkas(void **state)
         assert_int_equal(resolve(rows[i].settings).compression_level, rows[i].level);
 }
 
-static void a_list_may_have_blanks_around_its_commas(void **state)
+static void a_list_may_have_spaces_around_its_commas(void **state)
 {
     static const struct setting both[] = {{"cleanup.policy", "compact\t, delete "}, {NULL, NULL}};
     struct log_config config = resolve(both);
@@ -72,7 +72,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_default_level_of_a_codec_is_kafkas),
-        cmocka_unit_test(a_list_may_have_blanks_around_its_commas),
+        cmocka_unit_test(a_list_may_have_spaces_around_its_commas),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

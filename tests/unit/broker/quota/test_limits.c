@@ -1,4 +1,5 @@
-/* Which limit applies to whom: answers of Apache Kafka's ClientQuotaManager, and what it does not ask. */
+/* Which limit applies to which client: recorded results of Apache Kafka's ClientQuotaManager, and cases
+ * that they do not cover. */
 #include "broker/quota/limits.h"
 #include "tests/support/lines.h"
 
@@ -11,7 +12,7 @@
 
 #define BYTES STR_LITERAL("producer_byte_rate")
 
-/* One side of "alice/app": "-" is not part of the entity, "*" the default. */
+/* Adds one half of "alice/app". "-" omits it from the entity, and "*" is the default. */
 static void add_part(struct metadata_quota_part parts[2], struct metadata_quota *quota, const char *type,
                      struct str name)
 {
@@ -43,7 +44,7 @@ static struct quota_match match_of(const struct limits *limits, enum quota_kind 
     return matches[kind];
 }
 
-/* Kafka names a bucket "alice/app"; "" is not part of it. */
+/* Kafka names a bucket "alice/app". An empty half is not part of the bucket's key. */
 static void assert_bucket(const struct limits *limits, const char *bucket, const struct quota_entity *counted)
 {
     const char *slash = strchr(bucket, '/');
@@ -74,7 +75,8 @@ static void quota_set(char *line, size_t length, void *arg)
             match_of(limits, QUOTA_PRODUCE, json_string_value(json_object_get(client, "user")),
                      json_string_value(json_object_get(client, "client_id")));
 
-        assert_int_equal(match.limit, json_integer_value(json_object_get(client, "limit"))); /* null: 0 */
+        /* null reads as 0 */
+        assert_int_equal(match.limit, json_integer_value(json_object_get(client, "limit")));
         if (match.limit > 0)
             assert_bucket(limits, json_string_value(json_object_get(client, "bucket")), &match.counted);
         ++*(unsigned *)arg;
@@ -109,7 +111,7 @@ static void each_kind_is_looked_up_by_itself(void **state)
     limits_free(limits);
 }
 
-static void what_is_taken_back_applies_to_nobody(void **state)
+static void a_removed_quota_no_longer_applies(void **state)
 {
     struct limits *limits = limits_new();
 
@@ -164,7 +166,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(limits_apply_as_in_kafka),
         cmocka_unit_test(each_kind_is_looked_up_by_itself),
-        cmocka_unit_test(what_is_taken_back_applies_to_nobody),
+        cmocka_unit_test(a_removed_quota_no_longer_applies),
         cmocka_unit_test(an_address_is_the_same_however_it_is_written),
     };
 

@@ -1,4 +1,4 @@
-/* What clients are limited to while quotas, connections and time change. */
+/* Clients' limits while quotas, connections and time change. */
 #include "broker/metadata/image/record.h"
 #include "broker/quota/buckets.h"
 #include "broker/quota/throttle.h"
@@ -19,7 +19,7 @@ struct scene {
     struct quotas *quotas;
     struct principal *alice;
     struct principal *bob;
-    struct quota_client *sessions[2]; /* what they remember */
+    struct quota_client *sessions[2]; /* each session's cached client */
 };
 
 static void begin(struct scene *scene)
@@ -45,7 +45,8 @@ static void end(struct scene *scene)
     principal_unref(scene->bob);
 }
 
-/* Tells of a change as the metadata does; `name` null: the default; `value` 0: taken back. */
+/* Publishes a change as the metadata does. A null `name` is the default, and a `value` of 0 removes the
+ * quota. */
 static void change(struct scene *scene, const char *type, struct str name, const char *key, double value)
 {
     struct client_quota_record_entity_data entity = {str_of(type), name};
@@ -63,7 +64,7 @@ static void change(struct scene *scene, const char *type, struct str name, const
     buf_free(&frame);
 }
 
-/* As a call does. */
+/* Looks up the client as a request does. */
 static struct quota_client *client_of(struct scene *scene, int session, struct principal *principal,
                                       struct str client_id)
 {
@@ -101,7 +102,7 @@ static void connections_of_a_user_share_its_limit(void **state)
     end(&scene);
 }
 
-static void changed_quotas_hold_from_the_next_request_on(void **state)
+static void changed_quotas_apply_from_the_next_request(void **state)
 {
     struct scene scene;
 
@@ -110,7 +111,7 @@ static void changed_quotas_hold_from_the_next_request_on(void **state)
     change(&scene, "user", str_null(), "producer_byte_rate", 1000);
     assert_int_equal(send_bytes(&scene, 0, scene.alice, APP, 10000), 0);
     change(&scene, "user", STR_LITERAL("alice"), "producer_byte_rate", 500);
-    assert_int_equal(send_bytes(&scene, 0, scene.alice, APP, 0), 10000); /* what is used up stays so */
+    assert_int_equal(send_bytes(&scene, 0, scene.alice, APP, 0), 10000); /* earlier usage still counts */
     change(&scene, "user", STR_LITERAL("alice"), "producer_byte_rate", 0);
     assert_int_equal(send_bytes(&scene, 0, scene.alice, APP, 0), 0);
     change(&scene, "user", str_null(), "producer_byte_rate", 0);
@@ -133,8 +134,8 @@ static void a_client_that_invents_ids_cannot_fill_the_memory(void **state)
         bucket_unref(buckets_get(buckets, QUOTA_PRODUCE, &invented, (int64_t)i));
     }
     assert_int_equal(buckets_count(buckets), BUCKETS_MAX);
-    assert_false(bucket_is_gone(kept));          /* those who were idle for longest go first */
-    for (uint64_t i = 1; i < BUCKETS_MAX; i++) { /* an hour later, all that are not used any more */
+    assert_false(bucket_is_gone(kept));          /* the idlest buckets are evicted first */
+    for (uint64_t i = 1; i < BUCKETS_MAX; i++) { /* an hour later, all unused buckets are evicted */
         struct quota_entity other = {{0, i}, {0, i}};
 
         bucket_unref(buckets_get(buckets, QUOTA_FETCH, &other, BUCKET_IDLE_MS * 2));
@@ -144,7 +145,7 @@ static void a_client_that_invents_ids_cannot_fill_the_memory(void **state)
     buckets_free(buckets);
 }
 
-static void mutations_are_refused_only_where_clients_know_of_it(void **state)
+static void only_strict_mutations_are_rejected(void **state)
 {
     struct scene scene;
     struct throttle throttle = {NULL};
@@ -154,7 +155,7 @@ static void mutations_are_refused_only_where_clients_know_of_it(void **state)
     assert_true(throttle_mutate(&throttle, 1000, true));
     change(&scene, "user", STR_LITERAL("alice"), "controller_mutation_rate", 2);
     throttle.client = client_of(&scene, 0, scene.alice, APP);
-    assert_true(throttle_mutate(&throttle, 32, true)); /* 22 were saved up */
+    assert_true(throttle_mutate(&throttle, 32, true)); /* 22 tokens had accumulated */
     assert_int_equal(throttle_left_ms(&throttle), 0);
     assert_false(throttle_mutate(&throttle, 1, true));
     assert_int_equal(throttle_left_ms(&throttle), 5000);
@@ -170,7 +171,7 @@ static void mutations_are_refused_only_where_clients_know_of_it(void **state)
     end(&scene);
 }
 
-static void the_time_of_threads_counts_for_whom_they_work(void **state)
+static void thread_time_is_charged_to_its_client(void **state)
 {
     struct scene scene;
     struct throttle throttle = {NULL};
@@ -184,7 +185,7 @@ static void the_time_of_threads_counts_for_whom_they_work(void **state)
     manual_clock_advance_ms(&scene.time, 900);
     throttle_use_work(&throttle);
     assert_int_equal(throttle_left_ms(&throttle), 0);
-    manual_clock_advance_ms(&scene.time, 200); /* after the answer */
+    manual_clock_advance_ms(&scene.time, 200); /* after the response */
     work_end();
     throttle_use_work(&throttle);
     assert_in_range(throttle_left_ms(&throttle), 1, 1000);
@@ -218,10 +219,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(connections_of_a_user_share_its_limit),
-        cmocka_unit_test(changed_quotas_hold_from_the_next_request_on),
+        cmocka_unit_test(changed_quotas_apply_from_the_next_request),
         cmocka_unit_test(a_client_that_invents_ids_cannot_fill_the_memory),
-        cmocka_unit_test(mutations_are_refused_only_where_clients_know_of_it),
-        cmocka_unit_test(the_time_of_threads_counts_for_whom_they_work),
+        cmocka_unit_test(only_strict_mutations_are_rejected),
+        cmocka_unit_test(thread_time_is_charged_to_its_client),
         cmocka_unit_test(an_address_that_connects_too_often_is_held),
     };
 

@@ -1,4 +1,4 @@
-/* Blocks of producer ids, from metadata that answers when the test says so. */
+/* Blocks of producer ids, from fake metadata that responds when the test tells it to. */
 #include "broker/txn/producer_ids.h"
 
 #include "broker/metadata/metadata.h"
@@ -13,67 +13,67 @@
 
 /* ---- the metadata ---- */
 
-static struct metadata_intent *asked; /* NULL: no intent is on its way */
-static int64_t *asked_first;
+static struct metadata_intent *in_flight; /* NULL if no operation is in flight */
+static int64_t *allocated_first;
 static int64_t next_block;
 
 void metadata_allocate_producer_ids(struct metadata *md, int64_t *ret_first, struct metadata_intent *intent)
 {
     (void)md;
-    assert_null(asked);
-    asked = intent;
-    asked_first = ret_first;
+    assert_null(in_flight);
+    in_flight = intent;
+    allocated_first = ret_first;
 }
 
-static void answer(int16_t error)
+static void finish_allocation(int16_t error)
 {
-    struct metadata_intent *intent = asked;
+    struct metadata_intent *intent = in_flight;
 
     assert_non_null(intent);
-    asked = NULL;
+    in_flight = NULL;
     if (error == KAFKA_NONE) {
-        *asked_first = next_block;
+        *allocated_first = next_block;
         next_block += METADATA_PRODUCER_ID_BLOCK;
     }
     intent->error = error;
     intent->done(intent);
 }
 
-/* The control thread.  The test plays its part only while it is idle. */
+/* The control thread. The test acts in its place only while it is idle. */
 static struct workers *control;
 
-/* ---- those who ask ---- */
+/* ---- the callers ---- */
 
-#define NO_ANSWER INT16_MIN
+#define NO_RESULT INT16_MIN
 
-struct asker {
+struct caller {
     struct producer_ids_refill refill;
     struct producer_ids *ids;
     int16_t error;
-    bool is_stubborn; /* asks again after an error */
+    bool retries; /* retries after an error */
 };
 
 static void refilled(struct producer_ids_refill *refill, int16_t error)
 {
-    struct asker *asker = CONTAINER_OF(refill, struct asker, refill);
+    struct caller *caller = CONTAINER_OF(refill, struct caller, refill);
 
-    assert_int_equal(asker->error, NO_ANSWER);
-    if (error != KAFKA_NONE && asker->is_stubborn)
-        producer_ids_refill(asker->ids, refill);
+    assert_int_equal(caller->error, NO_RESULT);
+    if (error != KAFKA_NONE && caller->retries)
+        producer_ids_refill(caller->ids, refill);
     else
-        asker->error = error;
+        caller->error = error;
 }
 
-static void ask(struct asker *asker, struct producer_ids *ids, bool is_stubborn)
+static void request_refill(struct caller *caller, struct producer_ids *ids, bool retries)
 {
-    *asker = (struct asker){
-        .refill = {.done = refilled}, .ids = ids, .error = NO_ANSWER, .is_stubborn = is_stubborn};
-    producer_ids_refill(ids, &asker->refill);
+    *caller =
+        (struct caller){.refill = {.done = refilled}, .ids = ids, .error = NO_RESULT, .retries = retries};
+    producer_ids_refill(ids, &caller->refill);
 }
 
 static int set_up(void **state)
 {
-    asked = NULL;
+    in_flight = NULL;
     next_block = 0;
     assert_int_equal(workers_new("control", 1, &control), PST_OK);
     *state = producer_ids_new(control);
@@ -87,22 +87,23 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void all_who_ask_meanwhile_share_one_block(void **state)
+static void concurrent_callers_share_one_block(void **state)
 {
     struct producer_ids *ids = *state;
-    struct asker first, second, late;
+    struct caller first, second, late;
     int64_t id;
 
-    ask(&first, ids, false);
-    ask(&second, ids, false); /* fails in metadata_allocate_producer_ids if it sends another intent */
-    assert_int_equal(first.error, NO_ANSWER);
-    assert_int_equal(second.error, NO_ANSWER);
-    answer(KAFKA_NONE);
+    request_refill(&first, ids, false);
+    request_refill(&second, ids,
+                   false); /* metadata_allocate_producer_ids fails the test on a second operation */
+    assert_int_equal(first.error, NO_RESULT);
+    assert_int_equal(second.error, NO_RESULT);
+    finish_allocation(KAFKA_NONE);
     assert_int_equal(first.error, KAFKA_NONE);
     assert_int_equal(second.error, KAFKA_NONE);
-    ask(&late, ids, false);
+    request_refill(&late, ids, false);
     assert_int_equal(late.error, KAFKA_NONE);
-    assert_null(asked);
+    assert_null(in_flight);
     for (int64_t i = 0; i < METADATA_PRODUCER_ID_BLOCK; i++) {
         assert_true(producer_ids_take(ids, &id));
         assert_int_equal(id, i);
@@ -110,17 +111,17 @@ static void all_who_ask_meanwhile_share_one_block(void **state)
     assert_false(producer_ids_are_left(ids));
 }
 
-static void asking_again_after_an_error_waits_for_the_next_answer(void **state)
+static void a_retry_after_an_error_waits_for_the_next_result(void **state)
 {
     struct producer_ids *ids = *state;
-    struct asker stubborn, modest;
+    struct caller stubborn, modest;
 
-    ask(&stubborn, ids, true);
-    ask(&modest, ids, false);
-    answer(KAFKA_KAFKA_STORAGE_ERROR);
+    request_refill(&stubborn, ids, true);
+    request_refill(&modest, ids, false);
+    finish_allocation(KAFKA_KAFKA_STORAGE_ERROR);
     assert_int_equal(modest.error, KAFKA_KAFKA_STORAGE_ERROR);
-    assert_int_equal(stubborn.error, NO_ANSWER);
-    answer(KAFKA_NONE);
+    assert_int_equal(stubborn.error, NO_RESULT);
+    finish_allocation(KAFKA_NONE);
     assert_int_equal(stubborn.error, KAFKA_NONE);
     assert_true(producer_ids_are_left(ids));
 }
@@ -142,17 +143,17 @@ static void the_next_block_is_fetched_ahead(void **state)
 
     producer_ids_prepare(ids);
     workers_drain(control);
-    answer(KAFKA_NONE);
+    finish_allocation(KAFKA_NONE);
     take(ids, 0, 899);
-    assert_null(asked);
+    assert_null(in_flight);
     take(ids, 899, 900);
-    answer(KAFKA_REQUEST_TIMED_OUT);
-    take(ids, 900, 950); /* the first of them asks again */
+    finish_allocation(KAFKA_REQUEST_TIMED_OUT);
+    take(ids, 900, 950); /* the first of these retries the request */
     next_block = 5000;
-    answer(KAFKA_NONE);
+    finish_allocation(KAFKA_NONE);
     take(ids, 950, 1000);
     take(ids, 5000, 5899);
-    assert_null(asked);
+    assert_null(in_flight);
 }
 
 int main(void)
@@ -160,8 +161,8 @@ int main(void)
 #define ROW(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         ROW(the_next_block_is_fetched_ahead),
-        ROW(all_who_ask_meanwhile_share_one_block),
-        ROW(asking_again_after_an_error_waits_for_the_next_answer),
+        ROW(concurrent_callers_share_one_block),
+        ROW(a_retry_after_an_error_waits_for_the_next_result),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

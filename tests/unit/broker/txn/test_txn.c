@@ -1,4 +1,4 @@
-/* The transaction coordinator's state machine, with a log in memory and markers that are only noted down. */
+/* The transaction coordinator's state machine, with an in-memory log and markers that are only recorded. */
 #include "broker/txn/admin.h"
 #include "broker/txn/kind.h"
 #include "broker/txn/markers.h"
@@ -22,9 +22,10 @@
 static struct group_fixture fixture;
 
 static struct world {
-    int64_t next_id; /* -1: there is none at hand */
+    int64_t next_id; /* -1 if no id is available */
     enum txn_marking marking;
-    bool many; /* transactions end in one turn: what the first ones write then is not in the log yet */
+    /* Many transactions end in one turn, so the records of the first ones are not yet in the log. */
+    bool many;
     unsigned count;
     struct {
         char topic[32];
@@ -51,7 +52,7 @@ static enum txn_marking mark(void *arg, struct shard *shard, struct str id, stru
     (void)arg;
     assert_true(txn_is_ending(txn));
     if (!world.many)
-        assert_int_equal(shard->records.length, 0); /* the decision is in the log before anybody is told */
+        assert_int_equal(shard->records.length, 0); /* the decision is in the log before any marker */
     if (world.count == MARKS_MAX)
         return world.marking;
     snprintf(world.marks[world.count].topic, sizeof world.marks[0].topic, "%.*s", STR_FORMAT(topic));
@@ -77,7 +78,7 @@ static int teardown(void **state)
     return 0;
 }
 
-/* ---- what producers do ---- */
+/* ---- producer requests ---- */
 
 struct producer {
     int64_t id;
@@ -134,8 +135,9 @@ static int16_t add(const char *id, const struct producer *producer, const char *
     return error != KAFKA_NONE ? error : partition.error;
 }
 
-/* Version 5 (the epoch rises) answers what the producer goes on with. */
-static struct asked *ask_end(const char *id, const struct producer *producer, bool commit, int16_t version)
+/* In version 5, which bumps the epoch, the response has the producer's next id and epoch. */
+static struct asked *send_end_txn(const char *id, const struct producer *producer, bool commit,
+                                  int16_t version)
 {
     struct end_txn_request request;
 
@@ -150,7 +152,7 @@ static struct asked *ask_end(const char *id, const struct producer *producer, bo
 
 static int16_t end(const char *id, struct producer *producer, bool commit, int16_t version)
 {
-    struct asked *asked = ask_end(id, producer, commit, version);
+    struct asked *asked = send_end_txn(id, producer, commit, version);
     const struct end_txn_response *response = asked->response;
     int16_t error = asked->error;
 
@@ -177,7 +179,7 @@ static void open_txn(const char *id, const struct producer *producer, int16_t ve
 
 /* ---- InitProducerId ---- */
 
-static void every_start_raises_the_epoch(void **state)
+static void every_init_bumps_the_epoch(void **state)
 {
     struct producer first = begin("a");
     struct producer second = begin("a");
@@ -192,7 +194,7 @@ static void every_start_raises_the_epoch(void **state)
     assert_int_equal(begin("b").id, 1001);
 }
 
-static void a_producer_that_claims_its_epoch_goes_on_and_an_older_one_is_fenced(void **state)
+static void a_producer_with_the_current_epoch_continues_and_an_older_one_is_fenced(void **state)
 {
     struct producer old = begin("a");
     struct producer next;
@@ -202,7 +204,7 @@ static void a_producer_that_claims_its_epoch_goes_on_and_an_older_one_is_fenced(
     (void)state;
     assert_int_equal(init("a", &old, &next), KAFKA_NONE);
     assert_int_equal(next.epoch, 1);
-    assert_int_equal(init("a", &old, &again), KAFKA_NONE); /* it had missed the answer */
+    assert_int_equal(init("a", &old, &again), KAFKA_NONE); /* a retry after a lost response */
     assert_int_equal(again.epoch, 1);
     begin("a");
     assert_int_equal(init("a", &old, &again), KAFKA_PRODUCER_FENCED);
@@ -210,7 +212,7 @@ static void a_producer_that_claims_its_epoch_goes_on_and_an_older_one_is_fenced(
     assert_int_equal(init("a", &stranger, &again), KAFKA_PRODUCER_FENCED);
 }
 
-static void a_used_up_epoch_brings_a_new_producer_id(void **state)
+static void an_exhausted_epoch_brings_a_new_producer_id(void **state)
 {
     struct producer producer = begin("a");
 
@@ -223,7 +225,7 @@ static void a_used_up_epoch_brings_a_new_producer_id(void **state)
     assert_int_equal(producer.id, 2000);
     assert_int_equal(producer.epoch, 0);
 
-    /* and so does the end of a transaction that raises it */
+    /* the same happens when ending a transaction bumps the epoch */
     txn_find(fixture.shard, STR_LITERAL("a"))->epoch = TXN_EPOCH_LAST;
     producer.epoch = TXN_EPOCH_LAST;
     open_txn("a", &producer, EPOCHS);
@@ -232,7 +234,7 @@ static void a_used_up_epoch_brings_a_new_producer_id(void **state)
     assert_int_equal(producer.epoch, 0);
     assert_int_equal(world.marks[0].marker.producer_id, 2000);
     assert_int_equal(world.marks[0].marker.producer_epoch, INT16_MAX);
-    producer = (struct producer){2000, TXN_EPOCH_LAST}; /* it had missed the answer */
+    producer = (struct producer){2000, TXN_EPOCH_LAST}; /* a retry after a lost response */
     assert_int_equal(end("a", &producer, true, 5), KAFKA_NONE);
     assert_int_equal(producer.id, 2001);
 }
@@ -333,7 +335,7 @@ static void a_transaction_ends_with_a_marker_for_each_partition(void **state)
     assert_false(world.marks[2].marker.commit);
 }
 
-/* Kafka's table for clients whose epoch rises, and the rules for those whose does not. */
+/* Kafka's table for clients whose epoch is bumped, and the rules for the other clients. */
 static void a_transaction_ends_as_its_state_and_epoch_allow(void **state)
 {
     enum before { EMPTY, ABORTED, COMMITTED };
@@ -345,10 +347,10 @@ static void a_transaction_ends_as_its_state_and_epoch_allow(void **state)
     static const struct {
         enum before before;
         int16_t version;
-        bool is_retry; /* with the epoch before */
+        bool is_retry; /* sent with the previous epoch */
         bool commit;
         int16_t error;
-        int16_t raised; /* the epoch, by this end */
+        int16_t raised; /* how much this EndTxn bumps the epoch */
     } rows[] = {
         {EMPTY, 5, true, false, FENCED, 0},       {EMPTY, 5, false, false, OK, 1},
         {EMPTY, 5, true, true, FENCED, 0},        {EMPTY, 5, false, true, INVALID, 0},
@@ -418,7 +420,7 @@ static void report(int32_t index, int16_t epoch, bool written)
     asked_free(ask(&fixture, txn_marked, &marked, 0, NULL));
 }
 
-static void the_answer_waits_for_markers_that_are_on_their_way(void **state)
+static void end_txn_waits_for_markers_in_flight(void **state)
 {
     struct producer producer = begin("a");
     struct asked *asked;
@@ -426,14 +428,14 @@ static void the_answer_waits_for_markers_that_are_on_their_way(void **state)
     (void)state;
     open_txn("a", &producer, 0);
     world.marking = TXN_MARK_PENDING;
-    asked = ask_end("a", &producer, true, 4);
+    asked = send_end_txn("a", &producer, true, 4);
     assert_false(asked->sent);
     report(0, 0, true);
     report(0, 0, true);
     assert_false(asked->sent);
-    report(1, 7, true); /* of another transaction */
+    report(1, 7, true); /* belongs to another transaction */
     assert_false(asked->sent);
-    report(1, 0, false); /* tried again, but not while the client waits */
+    report(1, 0, false); /* retried, but the client does not wait */
     assert_true(asked->sent);
     asked_free(asked);
     world.count = 0;
@@ -456,7 +458,7 @@ static void a_late_result_does_not_count_for_the_next_transaction(void **state)
     (void)state;
     open_txn("a", &producer, 0);
     world.marking = TXN_MARK_PENDING;
-    asked = ask_end("a", &producer, true, 4);
+    asked = send_end_txn("a", &producer, true, 4);
     world.marking = TXN_MARKED;
     group_fixture_restart(&fixture);
     asked_free(asked);
@@ -464,7 +466,7 @@ static void a_late_result_does_not_count_for_the_next_transaction(void **state)
     assert_string_equal(state_of("a"), "CompleteCommit");
     open_txn("a", &producer, 0);
     world.marking = TXN_MARK_PENDING;
-    asked = ask_end("a", &producer, true, 4);
+    asked = send_end_txn("a", &producer, true, 4);
     report(1, 0, true);
     asked_free(ask(&fixture, txn_marked, &late, 0, NULL));
     assert_string_equal(state_of("a"), "PrepareCommit");
@@ -487,7 +489,7 @@ static void a_fenced_coordinator_leaves_the_transaction_to_the_next(void **state
     (void)state;
     open_txn("a", &producer, 0);
     world.marking = TXN_MARK_PENDING;
-    asked = ask_end("a", &producer, true, 4);
+    asked = send_end_txn("a", &producer, true, 4);
     report(0, 0, true);
     asked_free(ask(&fixture, txn_marked, &marked, 0, NULL));
     world.count = 0;
@@ -522,11 +524,11 @@ static void a_transaction_that_takes_too_long_is_aborted(void **state)
     group_fixture_wait(&fixture, 10);
     assert_string_equal(state_of("a"), "CompleteAbort");
     assert_int_equal(world.count, 2);
-    assert_int_equal(world.marks[0].marker.producer_epoch, 1); /* its late batches are refused */
+    assert_int_equal(world.marks[0].marker.producer_epoch, 1); /* its late batches are rejected */
     assert_int_equal(end("a", &producer, true, 4), KAFKA_PRODUCER_FENCED);
 }
 
-static void unused_ids_are_forgotten(void **state)
+static void unused_ids_expire(void **state)
 {
     struct producer producer = begin("a");
     int64_t day_ms = 24 * 3600 * INT64_C(1000);
@@ -537,11 +539,12 @@ static void unused_ids_are_forgotten(void **state)
     open_txn("a", &producer, 0);
     world.marking = TXN_MARK_FAILED;
     end("a", &producer, true, 4);
-    world.marking = TXN_MARK_PENDING; /* for ever */
+    world.marking = TXN_MARK_PENDING; /* forever */
     group_fixture_wait(&fixture, day_ms + 3600 * 1000);
     assert_string_equal(state_of("b"), "none");
     group_fixture_wait(&fixture, 1 * day_ms);
-    assert_string_equal(state_of("a"), "PrepareCommit"); /* never before it has ended */
+    /* an id never expires while its transaction is ending */
+    assert_string_equal(state_of("a"), "PrepareCommit");
     group_fixture_restart(&fixture);
     assert_string_equal(state_of("b"), "none");
 }
@@ -573,7 +576,7 @@ static void a_decision_is_carried_out_after_a_restart(void **state)
     assert_int_equal(producer.epoch, 2);
 }
 
-/* Together their records are larger than a batch may be. */
+/* Together their records exceed the batch size limit. */
 static void any_number_of_transactions_ends_in_one_turn(void **state)
 {
     char id[30001] = {0};
@@ -614,7 +617,7 @@ static void a_transaction_may_have_more_partitions_than_a_full_batch_has_room_fo
     assert_int_equal(txn_find(fixture.shard, STR_LITERAL("a"))->partitions.count, TOPICS);
 }
 
-static void what_could_not_be_written_did_not_happen(void **state)
+static void a_failed_write_has_no_effect(void **state)
 {
     struct producer producer = begin("a");
 
@@ -641,9 +644,9 @@ static void without_enough_replicas_nothing_changes(void **state)
     assert_int_equal(init("a", NULL, &next), KAFKA_COORDINATOR_NOT_AVAILABLE);
     assert_int_equal(init("new", NULL, &next), KAFKA_COORDINATOR_NOT_AVAILABLE);
     assert_int_equal(add("a", &producer, "t", 7, false, EPOCHS), KAFKA_COORDINATOR_NOT_AVAILABLE);
-    assert_int_equal(add("a", &producer, "t", 0, false, EPOCHS), KAFKA_NONE); /* it is there already */
+    assert_int_equal(add("a", &producer, "t", 0, false, EPOCHS), KAFKA_NONE); /* already in the transaction */
     assert_int_equal(end("a", &producer, true, END_VERSION_EPOCHS), KAFKA_COORDINATOR_NOT_AVAILABLE);
-    group_fixture_wait(&fixture, 70000); /* it should be aborted by now */
+    group_fixture_wait(&fixture, 70000); /* past the transaction timeout */
     assert_string_equal(state_of("a"), "Ongoing");
     assert_string_equal(state_of("new"), "none");
     assert_int_equal(fixture.writes, writes);
@@ -676,9 +679,9 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(every_start_raises_the_epoch),
-        TEST(a_producer_that_claims_its_epoch_goes_on_and_an_older_one_is_fenced),
-        TEST(a_used_up_epoch_brings_a_new_producer_id),
+        TEST(every_init_bumps_the_epoch),
+        TEST(a_producer_with_the_current_epoch_continues_and_an_older_one_is_fenced),
+        TEST(an_exhausted_epoch_brings_a_new_producer_id),
         TEST(a_new_producer_aborts_what_the_old_one_has_left_open),
         TEST(timeouts_have_limits),
         TEST(only_the_current_producer_adds_partitions),
@@ -688,13 +691,13 @@ int main(void)
         TEST(a_marker_that_cannot_be_written_is_tried_again),
         TEST(a_late_result_does_not_count_for_the_next_transaction),
         TEST(a_fenced_coordinator_leaves_the_transaction_to_the_next),
-        TEST(the_answer_waits_for_markers_that_are_on_their_way),
+        TEST(end_txn_waits_for_markers_in_flight),
         TEST(a_transaction_that_takes_too_long_is_aborted),
-        TEST(unused_ids_are_forgotten),
+        TEST(unused_ids_expire),
         TEST(a_decision_is_carried_out_after_a_restart),
         TEST(any_number_of_transactions_ends_in_one_turn),
         TEST(a_transaction_may_have_more_partitions_than_a_full_batch_has_room_for),
-        TEST(what_could_not_be_written_did_not_happen),
+        TEST(a_failed_write_has_no_effect),
         TEST(without_enough_replicas_nothing_changes),
         TEST(a_described_transaction_names_its_partitions),
     };

@@ -1,4 +1,4 @@
-/* Transactions meet the partitions they write to. */
+/* Transactions together with the partitions that they write to. */
 #include "broker/api/data/produce_txn.h"
 #include "broker/options/options.h"
 #include "broker/partition/registry.h"
@@ -41,7 +41,7 @@ static void a_marker_does_not_wait_for_a_partition_that_moves(void **state)
                      TXN_MARKED);
     assert_int_equal(outside.context.mark(&outside, NULL, STR_LITERAL("id"), STR_LITERAL("gone"), 0, &marker),
                      TXN_MARKED);
-    marker.coordinator_epoch = -1; /* earlier than that of the marker above */
+    marker.coordinator_epoch = -1; /* older than the epoch of the marker above */
     assert_int_equal(outside.context.mark(&outside, NULL, STR_LITERAL("id"), STR_LITERAL("t"), 0, &marker),
                      TXN_MARK_FENCED);
     registry_free(outside.registry);
@@ -66,7 +66,7 @@ static struct log_append next_append(struct record_batch_builder *builder, int32
                                .origin = APPEND_FROM_CLIENT};
 }
 
-/* A worker appends it, or the marker was simply faster. */
+/* This happens if a worker appends the batch, or if the marker was simply faster. */
 static void a_batch_overtaken_by_the_marker_opens_no_transaction(void **state)
 {
     struct record_batch_builder *builder = record_batch_builder_new();
@@ -91,8 +91,10 @@ static void a_batch_overtaken_by_the_marker_opens_no_transaction(void **state)
     append.leader_epoch = PARTITION_ANY_EPOCH;
     assert_int_equal(produce_check_txn(&call, partition, &append, &asks), KAFKA_NONE);
     assert_true(asks);
-    assert_int_equal(append.leader_epoch, partition_leader_epoch(partition)); /* no later one will do */
-    append.txn_verified = true;                                               /* the coordinator said so */
+    /* a later epoch must be rejected */
+    assert_int_equal(append.leader_epoch, partition_leader_epoch(partition));
+    /* verified by the coordinator */
+    append.txn_verified = true;
     log_append(fixture.log, &append, 1);
     assert_int_equal(append.outcome, APPEND_OK);
 

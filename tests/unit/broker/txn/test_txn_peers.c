@@ -1,5 +1,5 @@
-/* What goes to other brokers: markers, and questions to coordinators.  The brokers are functions of the test.
- */
+/* Requests to other brokers: WriteTxnMarkers and AddPartitionsToTxn. Functions of the test play the
+ * brokers. */
 #include "broker/metadata/metadata_internal.h"
 #include "broker/peers/peers.h"
 #include "broker/txn/add_partitions.h"
@@ -21,7 +21,7 @@
 
 #define SENT_MAX 8
 
-/* Requests on their way, in place of broker/peers. */
+/* The requests in flight, recorded in place of broker/peers. */
 static struct {
     int32_t broker;
     struct peer_request *request;
@@ -46,7 +46,7 @@ struct reactor *peers_reactor(struct peers *peers)
     return &reactor;
 }
 
-/* Nor does the metadata ask anybody: with its provider for clusters broker/peers would come along. */
+/* A stub, because the real quorum provider would link in broker/peers. */
 enum pst_status md_quorum_open(const struct metadata_settings *settings, struct metadata **ret,
                                char **ret_text)
 {
@@ -73,36 +73,36 @@ static int teardown(void **state)
 
 /* ---- markers ---- */
 
-struct told {
+struct tracked {
     struct posted_marker posted;
-    int answers;
+    int results;
     int16_t error;
 };
 
 static void note_marker(struct posted_marker *posted, int16_t error)
 {
-    struct told *told = CONTAINER_OF(posted, struct told, posted);
+    struct tracked *tracked = CONTAINER_OF(posted, struct tracked, posted);
 
-    told->answers++;
-    told->error = error;
+    tracked->results++;
+    tracked->error = error;
 }
 
-static void post(struct marker_post *to, int32_t broker, struct told *told, int64_t producer,
+static void post(struct marker_post *to, int32_t broker, struct tracked *tracked, int64_t producer,
                  const char *topic, int32_t index)
 {
-    *told = (struct told){.posted = {.topic = str_of(topic),
-                                     .index = index,
-                                     .marker = {.producer_id = producer,
-                                                .producer_epoch = 3,
-                                                .coordinator_epoch = 7,
-                                                .version = 2,
-                                                .commit = producer % 2 == 0},
-                                     .done = note_marker}};
-    marker_post_add(to, broker, &told->posted);
+    *tracked = (struct tracked){.posted = {.topic = str_of(topic),
+                                           .index = index,
+                                           .marker = {.producer_id = producer,
+                                                      .producer_epoch = 3,
+                                                      .coordinator_epoch = 7,
+                                                      .version = 2,
+                                                      .commit = producer % 2 == 0},
+                                           .done = note_marker}};
+    marker_post_add(to, broker, &tracked->posted);
 }
 
-/* An answer with an error for each partition: its index. */
-static struct write_txn_markers_response answer_markers(const struct write_txn_markers_request *body)
+/* Builds a response in which each partition's error code is its index. */
+static struct write_txn_markers_response respond_to_markers(const struct write_txn_markers_request *body)
 {
     struct write_txn_markers_response response = {.markers_count = body->markers_count};
 
@@ -137,17 +137,17 @@ static void a_broker_gets_all_markers_of_a_turn_at_once(void **state)
     struct marker_post to = {0};
     const struct write_txn_markers_request *body;
     struct write_txn_markers_response response;
-    struct told told[5];
+    struct tracked tracked[5];
 
     (void)state;
-    post(&to, 2, &told[0], 10, "t", 6);
-    post(&to, 2, &told[1], 10, "t", 0);
-    post(&to, 3, &told[2], 10, "u", 0);
-    post(&to, 2, &told[3], 10, "u", 3);
-    post(&to, 2, &told[4], 11, "t", 0);
+    post(&to, 2, &tracked[0], 10, "t", 6);
+    post(&to, 2, &tracked[1], 10, "t", 0);
+    post(&to, 3, &tracked[2], 10, "u", 0);
+    post(&to, 2, &tracked[3], 10, "u", 3);
+    post(&to, 2, &tracked[4], 11, "t", 0);
     assert_int_equal(sent_count, 0);
     marker_post_send(&to);
-    marker_post_send(&to); /* nothing new */
+    marker_post_send(&to); /* nothing new to send */
     assert_int_equal(sent_count, 2);
     assert_int_equal(sent[1].broker, 2);
     assert_int_equal(sent[1].request->api_key, API_WRITE_TXN_MARKERS);
@@ -159,43 +159,43 @@ static void a_broker_gets_all_markers_of_a_turn_at_once(void **state)
     assert_int_equal(body->markers[0].transaction_version, 2);
     assert_true(body->markers[0].transaction_result);
     assert_false(body->markers[1].transaction_result);
-    response = answer_markers(body);
+    response = respond_to_markers(body);
     sent[1].request->answered(sent[1].request, 0, NULL, &response);
-    assert_int_equal(told[0].error, 6);
-    assert_int_equal(told[1].error, 0);
-    assert_int_equal(told[3].error, 3);
-    assert_int_equal(told[4].answers, 1);
-    assert_int_equal(told[2].answers, 0);
+    assert_int_equal(tracked[0].error, 6);
+    assert_int_equal(tracked[1].error, 0);
+    assert_int_equal(tracked[3].error, 3);
+    assert_int_equal(tracked[4].results, 1);
+    assert_int_equal(tracked[2].results, 0);
     sent[0].request->answered(sent[0].request, LINK_ERR_TRANSPORT, "gone", NULL);
-    assert_int_equal(told[2].error, KAFKA_NETWORK_EXCEPTION);
+    assert_int_equal(tracked[2].error, KAFKA_NETWORK_EXCEPTION);
 }
 
-/* A broker that leaves out what it was asked for has not written it. */
-static void a_marker_without_an_answer_is_not_written(void **state)
+/* A marker that the response omits counts as not written. */
+static void a_marker_missing_from_the_response_is_not_written(void **state)
 {
     struct write_txn_markers_response response = {0};
     struct marker_post to = {0};
-    struct told told;
+    struct tracked tracked;
 
     (void)state;
-    post(&to, 2, &told, 10, "t", 0);
+    post(&to, 2, &tracked, 10, "t", 0);
     marker_post_send(&to);
     sent[0].request->answered(sent[0].request, 0, NULL, &response);
-    assert_int_equal(told.answers, 1);
-    assert_int_equal(told.error, KAFKA_UNKNOWN_SERVER_ERROR);
+    assert_int_equal(tracked.results, 1);
+    assert_int_equal(tracked.error, KAFKA_UNKNOWN_SERVER_ERROR);
 }
 
-/* ---- questions ---- */
+/* ---- AddPartitionsToTxn ---- */
 
-/* The metadata of node 1, which leads everything; the desk belongs to node 2. */
-struct office {
+/* The metadata of node 1, which leads every partition. The add-partitions manager belongs to node 2. */
+struct node {
     char *root;
     struct metadata *metadata;
     struct txn_desk *desk;
     struct broker_options options;
 };
 
-static void open_office(struct office *office)
+static void open_node(struct node *node)
 {
     struct metadata_registration registration = {0};
     struct metadata_new_topic topic = {
@@ -206,61 +206,60 @@ static void open_office(struct office *office)
                                          .node_id = 1,
                                          .default_partitions = 1,
                                          .default_replication_factor = 1};
-    struct txn_desk_settings desk = {
-        .peers = (struct peers *)office, .options = &office->options, .node_id = 2};
+    struct txn_desk_settings desk = {.peers = (struct peers *)node, .options = &node->options, .node_id = 2};
     char *text;
 
-    assert_int_equal(options_init(&office->options), PST_OK);
-    office->root = temp_dir_make();
-    settings.dir = office->root;
-    assert_int_equal(metadata_open(&settings, &office->metadata, &text), PST_OK);
-    metadata_register(office->metadata, &registration, intent_new());
-    metadata_create_topics(office->metadata, &topic, 1, false, arena, intent_new());
+    assert_int_equal(options_init(&node->options), PST_OK);
+    node->root = temp_dir_make();
+    settings.dir = node->root;
+    assert_int_equal(metadata_open(&settings, &node->metadata, &text), PST_OK);
+    metadata_register(node->metadata, &registration, intent_new());
+    metadata_create_topics(node->metadata, &topic, 1, false, arena, intent_new());
     assert_int_equal(topic.error, KAFKA_NONE);
-    desk.metadata = office->metadata;
-    office->desk = txn_desk_new(&desk);
-    assert_non_null(office->desk);
+    desk.metadata = node->metadata;
+    node->desk = txn_desk_new(&desk);
+    assert_non_null(node->desk);
 }
 
-static void close_office(struct office *office)
+static void close_node(struct node *node)
 {
-    options_free(&office->options);
-    txn_desk_free(office->desk);
-    metadata_close(office->metadata);
-    temp_dir_remove(office->root);
+    options_free(&node->options);
+    txn_desk_free(node->desk);
+    metadata_close(node->metadata);
+    temp_dir_remove(node->root);
 }
 
-struct asker {
+struct caller {
     struct txn_question question;
     struct txn_named_partition partitions[3];
-    int answers;
+    int results;
     int16_t error;
 };
 
-static void note_answer(struct txn_question *question, int16_t error)
+static void note_result(struct txn_question *question, int16_t error)
 {
-    struct asker *asker = CONTAINER_OF(question, struct asker, question);
+    struct caller *caller = CONTAINER_OF(question, struct caller, question);
 
     assert_true(question->is_remote);
-    asker->answers++;
-    asker->error = error;
+    caller->results++;
+    caller->error = error;
 }
 
-/* About t-1, u-0 and t-0. */
-static void ask(const struct office *office, struct asker *asker, const char *txn_id, int64_t producer)
+/* Makes a call for t-1, u-0 and t-0. */
+static void start_call(const struct node *node, struct caller *caller, const char *txn_id, int64_t producer)
 {
-    *asker = (struct asker){
+    *caller = (struct caller){
         .partitions = {{.topic = STR_LITERAL("t"), .index = 1},
                        {.topic = STR_LITERAL("u")},
                        {.topic = STR_LITERAL("t")}},
-        .question = {.answered = note_answer,
+        .question = {.answered = note_result,
                      .wanted = {.txn_id = str_of(txn_id), .producer_id = producer, .count = 3}}};
-    asker->question.wanted.partitions = asker->partitions;
-    txn_ask(office->desk, &asker->question);
+    caller->question.wanted.partitions = caller->partitions;
+    txn_ask(node->desk, &caller->question);
 }
 
-/* The coordinator says `error` of t-1, and yes to all else. */
-static void answer_with(struct peer_request *request, int16_t error)
+/* The coordinator responds with `error` for t-1 and success for the others. */
+static void respond_with(struct peer_request *request, int16_t error)
 {
     const struct add_partitions_to_txn_request *body = request->body;
     struct add_partitions_to_txn_response response = {.results_by_transaction_count =
@@ -293,110 +292,110 @@ static void answer_with(struct peer_request *request, int16_t error)
     request->answered(request, 0, NULL, &response);
 }
 
-static void answer_questions(struct peer_request *request)
+static void respond_to_calls(struct peer_request *request)
 {
-    answer_with(request, KAFKA_TRANSACTION_ABORTABLE);
+    respond_with(request, KAFKA_TRANSACTION_ABORTABLE);
 }
 
-static void a_coordinator_is_asked_once_at_a_time(void **state)
+static void a_coordinator_has_one_request_in_flight(void **state)
 {
     const struct add_partitions_to_txn_request *body;
-    struct asker first, second, third, again;
-    struct office office;
+    struct caller first, second, third, again;
+    struct node node;
 
     (void)state;
-    open_office(&office);
-    ask(&office, &first, "a", 10);
-    ask(&office, &second, "b", 11);
-    ask(&office, &third, "c", 12);
-    ask(&office, &again, "b", 11); /* an id is in a request once */
+    open_node(&node);
+    start_call(&node, &first, "a", 10);
+    start_call(&node, &second, "b", 11);
+    start_call(&node, &third, "c", 12);
+    start_call(&node, &again, "b", 11); /* an id appears only once per request */
     assert_int_equal(sent_count, 1);
     assert_int_equal(sent[0].broker, 1);
     body = sent[0].request->body;
     assert_int_equal(body->transactions_count, 1);
-    assert_int_equal(body->transactions[0].topics_count, 2); /* as is a topic */
-    answer_questions(sent[0].request);
-    assert_int_equal(first.answers, 1);
+    assert_int_equal(body->transactions[0].topics_count, 2); /* and so does a topic */
+    respond_to_calls(sent[0].request);
+    assert_int_equal(first.results, 1);
     assert_int_equal(first.error, KAFKA_NONE);
     assert_int_equal(first.partitions[0].error, KAFKA_TRANSACTION_ABORTABLE);
     assert_int_equal(first.partitions[1].error, KAFKA_NONE);
     assert_int_equal(first.partitions[2].error, KAFKA_NONE);
     assert_int_equal(sent_count, 2);
     assert_int_equal(body->transactions_count, 2);
-    answer_questions(sent[1].request);
-    assert_int_equal(second.answers + third.answers, 2);
+    respond_to_calls(sent[1].request);
+    assert_int_equal(second.results + third.results, 2);
     assert_int_equal(sent_count, 3);
     sent[2].request->answered(sent[2].request, LINK_ERR_TRANSPORT, "gone", NULL);
     assert_int_equal(again.error, KAFKA_NETWORK_EXCEPTION);
     assert_int_equal(sent_count, 3);
-    close_office(&office);
+    close_node(&node);
 }
 
-static void questions_end_with_the_broker(void **state)
+static void calls_fail_when_the_broker_stops(void **state)
 {
-    struct asker first, second;
-    struct office office;
+    struct caller first, second;
+    struct node node;
 
     (void)state;
-    open_office(&office);
-    ask(&office, &first, "a", 10);
-    ask(&office, &second, "b", 11);
+    open_node(&node);
+    start_call(&node, &first, "a", 10);
+    start_call(&node, &second, "b", 11);
     sent[0].request->answered(sent[0].request, LINK_ERR_CLOSED, "stopping", NULL);
     assert_int_equal(first.error, KAFKA_NETWORK_EXCEPTION);
     assert_int_equal(second.error, KAFKA_NETWORK_EXCEPTION);
     assert_int_equal(sent_count, 1);
-    close_office(&office);
+    close_node(&node);
 }
 
-static void a_producer_whose_last_transaction_still_ends_is_asked_about_again(void **state)
+static void a_call_is_retried_while_the_last_transaction_is_ending(void **state)
 {
-    struct asker asker, late;
-    struct office office;
+    struct caller caller, late;
+    struct node node;
 
     (void)state;
-    open_office(&office);
-    office.options.add_partitions_to_txn_retry_backoff_max_ms = 60000;
+    open_node(&node);
+    node.options.add_partitions_to_txn_retry_backoff_max_ms = 60000;
     assert_int_equal(reactor_start(&reactor), PST_OK);
-    ask(&office, &asker, "a", 10);
-    answer_with(sent[0].request, KAFKA_CONCURRENT_TRANSACTIONS);
+    start_call(&node, &caller, "a", 10);
+    respond_with(sent[0].request, KAFKA_CONCURRENT_TRANSACTIONS);
     while (sent_count < 2)
         usleep(1000);
-    assert_int_equal(asker.answers, 0);
-    answer_with(sent[1].request, KAFKA_NONE);
-    assert_int_equal(asker.answers, 1);
-    assert_int_equal(asker.error, KAFKA_NONE);
-    assert_int_equal(asker.partitions[0].error, KAFKA_NONE);
+    assert_int_equal(caller.results, 0);
+    respond_with(sent[1].request, KAFKA_NONE);
+    assert_int_equal(caller.results, 1);
+    assert_int_equal(caller.error, KAFKA_NONE);
+    assert_int_equal(caller.partitions[0].error, KAFKA_NONE);
 
-    office.options.add_partitions_to_txn_retry_backoff_max_ms = 0;
-    ask(&office, &asker, "a", 10);
-    answer_with(sent[2].request, KAFKA_CONCURRENT_TRANSACTIONS);
-    assert_int_equal(asker.answers, 1);
-    assert_int_equal(asker.partitions[0].error, KAFKA_CONCURRENT_TRANSACTIONS);
+    node.options.add_partitions_to_txn_retry_backoff_max_ms = 0;
+    start_call(&node, &caller, "a", 10);
+    respond_with(sent[2].request, KAFKA_CONCURRENT_TRANSACTIONS);
+    assert_int_equal(caller.results, 1);
+    assert_int_equal(caller.partitions[0].error, KAFKA_CONCURRENT_TRANSACTIONS);
 
-    office.options.add_partitions_to_txn_retry_backoff_max_ms = 60000;
-    office.options.add_partitions_to_txn_retry_backoff_ms = 30000;
-    ask(&office, &asker, "a", 10);
-    answer_with(sent[3].request, KAFKA_CONCURRENT_TRANSACTIONS);
-    txn_desk_stop(office.desk);
-    assert_int_equal(asker.answers, 1);
-    assert_int_equal(asker.error, KAFKA_CONCURRENT_TRANSACTIONS);
-    ask(&office, &late, "b", 11); /* it was on its way */
-    answer_with(sent[4].request, KAFKA_CONCURRENT_TRANSACTIONS);
+    node.options.add_partitions_to_txn_retry_backoff_max_ms = 60000;
+    node.options.add_partitions_to_txn_retry_backoff_ms = 30000;
+    start_call(&node, &caller, "a", 10);
+    respond_with(sent[3].request, KAFKA_CONCURRENT_TRANSACTIONS);
+    txn_desk_stop(node.desk);
+    assert_int_equal(caller.results, 1);
+    assert_int_equal(caller.error, KAFKA_CONCURRENT_TRANSACTIONS);
+    start_call(&node, &late, "b", 11); /* still in flight at the stop */
+    respond_with(sent[4].request, KAFKA_CONCURRENT_TRANSACTIONS);
     reactor_stop(&reactor);
-    assert_int_equal(late.answers, 1);
+    assert_int_equal(late.results, 1);
     reactor_close(&reactor);
-    close_office(&office);
+    close_node(&node);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_broker_gets_all_markers_of_a_turn_at_once, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_marker_without_an_answer_is_not_written, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_coordinator_is_asked_once_at_a_time, setup, teardown),
-        cmocka_unit_test_setup_teardown(questions_end_with_the_broker, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_producer_whose_last_transaction_still_ends_is_asked_about_again,
-                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(a_marker_missing_from_the_response_is_not_written, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_coordinator_has_one_request_in_flight, setup, teardown),
+        cmocka_unit_test_setup_teardown(calls_fail_when_the_broker_stops, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_call_is_retried_while_the_last_transaction_is_ending, setup,
+                                        teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
