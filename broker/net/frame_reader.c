@@ -8,17 +8,16 @@
 #include <string.h>
 #include <sys/ioctl.h>
 
-#define STARVED_CHECK_MS 5 /* polled, because other loops free memory without notice */
-#define GATHER_BYTES_MAX                                                                                     \
+#define STARVED_CHECK_MS   5 /* polled, because other loops free memory without notice */
 /* An incomplete frame up to this size is copied in front of the next bytes in the loop's buffer. */
-(32u * 1024)
+#define GATHER_BYTES_MAX   (32u * 1024)
 #define PENDING_LEAD_BYTES 48u /* padding before a pending buffer; see LOOP_READ_ALIGNMENT */
-#define KEPT_BYTES_FREE                                                                                      \
-    (8u * 1024) /* An incomplete frame up to this size does not count in the frame memory. */
+/* An incomplete frame up to this size does not count in the frame memory. */
+#define KEPT_BYTES_FREE    (8u * 1024)
 
-    /* The socket does not signal bytes that the transport has already buffered, so they are taken at the end
-     * of this turn. */
-    static void want_buffered(struct conn *conn)
+/* The socket does not signal bytes that the transport has already buffered, so they are taken at the end
+ * of this turn. */
+static void want_buffered(struct conn *conn)
 {
     if (conn->reading && !conn->closing && transport_buffered(&conn->transport) > 0 &&
         list_is_empty(&conn->resume_link))

@@ -13,17 +13,16 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#define SEND_TURN_BYTES                                                                                      \
 /* File bytes per connection and turn, so that a fast consumer does not delay other connections. */
-(1024u * 1024)
+#define SEND_TURN_BYTES    (1024u * 1024)
 #define SLICE_INLINE_BYTES 4096u /* up to this size, copying is cheaper than sendfile */
 #define WARM_STEP_BYTES    (128u * 1024)
 #define IOVECS_MAX         64
 #define SLOTS_POOLED_MAX   1024u
 
-    /* ---- slots ---- */
+/* ---- slots ---- */
 
-    static struct response_slot *slot_new(struct loop *loop)
+static struct response_slot *slot_new(struct loop *loop)
 {
     struct response_slot *slot;
 

@@ -202,10 +202,8 @@ static void append_to_log(struct partition *partition, struct log_append *append
         appended_bytes += appends[i].outcome == APPEND_OK ? appends[i].size_bytes : 0;
     for (unsigned i = taken; i < count; i++)
         refuse_partition_append(&appends[i], refusal);
-    for (unsigned i = 0; i < count;
-         /* The role may have changed by now, and only a check under `lock` can tell what that means for
-          * the ack. */
-         i++)
+    /* The role may have changed by now. Only a check under `lock` can tell what that means for the ack. */
+    for (unsigned i = 0; i < count; i++)
         appends[i].wait_for_replicas = partition->env != NULL;
     if (appended_bytes == 0)
         return;

@@ -360,10 +360,10 @@ end:
 /* ---- responses, on a worker ---- */
 
 /* Returns true if the leader already has this position. */
-static bool is_known(const struct follow_position *now, const struct follow_position *told)
+static bool is_known(const struct follow_position *now, const struct follow_position *sent)
 {
-    return now->leader_epoch == told->leader_epoch && now->offset == told->offset &&
-           now->last_epoch == told->last_epoch && now->log_start_offset == told->log_start_offset;
+    return now->leader_epoch == sent->leader_epoch && now->offset == sent->offset &&
+           now->last_epoch == sent->last_epoch && now->log_start_offset == sent->log_start_offset;
 }
 
 static void take_outcome(struct fetcher *fetcher, struct followed *followed, enum follow_outcome outcome)
