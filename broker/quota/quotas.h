@@ -40,7 +40,7 @@ struct quota_client;
 
 /* Returns true if any client has a limit. `quotas` may be NULL. */
 bool quotas_limit_clients(const struct quotas *quotas);
-/* Returns a reference to the client's limits, or NULL if it has none or memory ran out. `*remembered` is
+/* Returns a reference to the client's limits, or NULL if it has none or memory ran out. `*cached` is
  * the session's cache: it starts as NULL, and the session finally passes it to quota_client_unref. */
 struct quota_client *quotas_client(struct quotas *quotas, struct quota_client **remembered,
                                    struct principal *principal, struct str client_id);

@@ -16,10 +16,10 @@ static bool accepts_ipv4(uint16_t port)
     struct sockaddr_in to = {
         .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    bool answers = connect(fd, (const struct sockaddr *)&to, sizeof to) == 0;
+    bool connected = connect(fd, (const struct sockaddr *)&to, sizeof to) == 0;
 
     close(fd);
-    return answers;
+    return connected;
 }
 
 static bool accepts_ipv6(uint16_t port)
@@ -27,11 +27,11 @@ static bool accepts_ipv6(uint16_t port)
     struct sockaddr_in6 to = {
         .sin6_family = AF_INET6, .sin6_port = htons(port), .sin6_addr = in6addr_loopback};
     int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    bool answers = fd >= 0 && connect(fd, (const struct sockaddr *)&to, sizeof to) == 0;
+    bool connected = fd >= 0 && connect(fd, (const struct sockaddr *)&to, sizeof to) == 0;
 
     if (fd >= 0)
         close(fd);
-    return answers;
+    return connected;
 }
 
 static bool machine_has_ipv6(void)

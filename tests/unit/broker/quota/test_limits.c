@@ -48,10 +48,10 @@ static struct quota_match match_of(const struct limits *limits, enum quota_kind 
 static void assert_bucket(const struct limits *limits, const char *bucket, const struct quota_entity *counted)
 {
     const char *slash = strchr(bucket, '/');
-    struct hash128 nobody = {0, 0};
+    struct hash128 absent = {0, 0};
     struct quota_entity want = {
-        slash == bucket ? nobody : limits_hash(limits, str_of_bytes(bucket, (size_t)(slash - bucket))),
-        slash[1] == '\0' ? nobody : limits_hash(limits, str_of(slash + 1))};
+        slash == bucket ? absent : limits_hash(limits, str_of_bytes(bucket, (size_t)(slash - bucket))),
+        slash[1] == '\0' ? absent : limits_hash(limits, str_of(slash + 1))};
 
     assert_memory_equal(&want, counted, sizeof want);
 }
@@ -87,11 +87,11 @@ static void quota_set(char *line, size_t length, void *arg)
 
 static void limits_apply_as_in_kafka(void **state)
 {
-    unsigned questions = 0;
+    unsigned lookups = 0;
 
     (void)state;
-    assert_int_equal(lines_each("tests/vectors/security/quota-entities.jsonl", quota_set, &questions), 118);
-    assert_int_equal(questions, 472);
+    assert_int_equal(lines_each("tests/vectors/security/quota-entities.jsonl", quota_set, &lookups), 118);
+    assert_int_equal(lookups, 472);
 }
 
 static void each_kind_is_looked_up_by_itself(void **state)

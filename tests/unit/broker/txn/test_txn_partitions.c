@@ -78,7 +78,7 @@ static void a_batch_overtaken_by_the_marker_opens_no_transaction(void **state)
     struct partition *partition;
     struct log_fixture fixture;
     struct log_append append;
-    bool asks;
+    bool must_verify;
 
     (void)state;
     assert_non_null(builder);
@@ -89,8 +89,8 @@ static void a_batch_overtaken_by_the_marker_opens_no_transaction(void **state)
     assert_non_null(partition);
     append = next_append(builder, 0);
     append.leader_epoch = PARTITION_ANY_EPOCH;
-    assert_int_equal(produce_check_txn(&call, partition, &append, &asks), KAFKA_NONE);
-    assert_true(asks);
+    assert_int_equal(produce_check_txn(&call, partition, &append, &must_verify), KAFKA_NONE);
+    assert_true(must_verify);
     /* a later epoch must be rejected */
     assert_int_equal(append.leader_epoch, partition_leader_epoch(partition));
     /* verified by the coordinator */
@@ -99,8 +99,8 @@ static void a_batch_overtaken_by_the_marker_opens_no_transaction(void **state)
     assert_int_equal(append.outcome, APPEND_OK);
 
     append = next_append(builder, 1);
-    assert_int_equal(produce_check_txn(&call, partition, &append, &asks), KAFKA_NONE);
-    assert_false(asks);
+    assert_int_equal(produce_check_txn(&call, partition, &append, &must_verify), KAFKA_NONE);
+    assert_false(must_verify);
     assert_int_equal(marker_write(partition, &marker, fixture.env.clock, &promise), APPEND_OK);
     assert_false(partition_promise_is_open(&promise));
     log_append(fixture.log, &append, 1);
