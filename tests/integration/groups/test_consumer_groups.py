@@ -1,7 +1,7 @@
-"""Consumer groups with the protocol of KIP-848: our answers to a script of requests against those of Apache Kafka 4.3.1,
-members across restarts of the broker.
+"""Consumer groups with the protocol of KIP-848: compares the responses to a script of requests with Apache Kafka 4.3.1's,
+and follows members across restarts of the broker.
 
-  test_consumer_groups.py --record PORT    writes consumer_groups.expected anew from the answers of the broker on that port
+  test_consumer_groups.py --record PORT    rewrites consumer_groups.expected from the responses of the broker on that port
                                            (Kafka with the SETTINGS below)"""
 import concurrent.futures, os, sys
 import questions
@@ -12,7 +12,7 @@ SETTINGS = ["group.consumer.assignment.interval.ms=0", "group.initial.rebalance.
 
 
 class Script:
-    """Requests and answers as lines of text, topics by name."""
+    """Records requests and responses as lines of text, with topics by name."""
 
     def __init__(self, port):
         self.port, self.client = port, ConsumerClient(port)
@@ -26,7 +26,7 @@ class Script:
         self.lines.append(line)
 
     def owned(self, text):
-        """"foo:0,1 bar:0" as the request wants it."""
+        """Converts "foo:0,1 bar:0" to the request's form."""
         return None if text is None else [(self.ids[t], [int(p) for p in parts.split(",")])
                                           for t, parts in (item.split(":") for item in text.split())]
 
@@ -34,28 +34,28 @@ class Script:
         return " ".join(sorted("%s:%s" % (self.ids[t], ",".join(map(str, parts))) for t, parts in assignment)) or "-"
 
     def beat(self, group, member, epoch, owned=None, silent=False, **more):
-        answer = self.client.beat(group, member, epoch, owned=self.owned(owned), **more)
+        response = self.client.beat(group, member, epoch, owned=self.owned(owned), **more)
         said = ["%s/%s epoch=%d" % (group, member, epoch)] + ["%s=%s" % item for item in more.items()]
         said += [] if owned is None else ["owned=%s" % (owned or "-")]
-        if answer["error"]:
-            got = "error %d" % answer["error"]
+        if response["error"]:
+            got = "error %d" % response["error"]
         else:
-            got = "epoch %d" % answer["epoch"]
-            got += "" if answer["assignment"] is None else ", has " + self.show(answer["assignment"])
+            got = "epoch %d" % response["epoch"]
+            got += "" if response["assignment"] is None else ", has " + self.show(response["assignment"])
         if not silent:
             self.say("%s -> %s" % (" ".join(said), got))
-        return answer
+        return response
 
     def join(self, group, member, names=("foo",), **more):
         return self.beat(group, member, 0, owned="", rebalance_ms=60000, names=None if names is None else list(names),
                          **more)
 
     def until_epoch(self, group, member, epoch, wanted, owned=""):
-        """Patterns are resolved behind the answer; how many heartbeats that takes is nobody's promise."""
-        answer = wait_for(lambda: (lambda a: a if a["epoch"] != epoch else None)(
+        """Patterns are resolved asynchronously, after an unspecified number of heartbeats."""
+        response = wait_for(lambda: (lambda a: a if a["epoch"] != epoch else None)(
             self.beat(group, member, epoch, owned=owned, silent=True)), "epoch %d" % wanted, 60)
-        self.say("%s/%s later -> epoch %d, has %s" % (group, member, answer["epoch"], self.show(answer["assignment"] or [])))
-        return answer["epoch"]
+        self.say("%s/%s later -> epoch %d, has %s" % (group, member, response["epoch"], self.show(response["assignment"] or [])))
+        return response["epoch"]
 
     def describe(self, *groups):
         for g in sorted(self.client.describe(*groups), key=lambda g: g["group"]):
@@ -150,7 +150,7 @@ def patterns(s):
 
 
 class Classic:
-    """A consumer of the classic protocol; the broker gives it its id, the script calls it by its name."""
+    """A consumer of the classic protocol; the broker generates its id, so the script uses its name."""
 
     def __init__(self, script, group, name, topics=("foo",)):
         self.script, self.group, self.name, self.topics = script, group, name, topics
@@ -165,9 +165,9 @@ class Classic:
         error, self.generation, protocol, leader, member, _ = self.client.join(
             self.group, self.id, [("range", self.subscription())], session=300000, rebalance=300000)
         self.id = member or self.id
-        self.leads = leader == self.id
+        self.is_leader = leader == self.id
         return "error %d" % error if error else "generation %d, %s, %s" % (
-            self.generation, protocol, "leads" if self.leads else "follows")
+            self.generation, protocol, "leads" if self.is_leader else "follows")
 
     def sync(self, assignments=None):
         given = {m.id: struct.pack(">h", 0) + array([string(t) + array([struct.pack(">i", p) for p in parts])
@@ -179,7 +179,7 @@ class Classic:
         r = Reader(data)
         version = r.take("h")
         self.owned = {r.string(): tuple(sorted(r.take("i") for _ in range(r.take("i")))) for _ in range(r.take("i"))}
-        # ids are the broker's, and with them who gets which
+        # only counts: which partitions a member gets depends on its generated id
         return "version %d, has %s" % (version, {t: len(parts) for t, parts in self.owned.items()})
 
     def beat(self):
@@ -194,10 +194,10 @@ class Classic:
 
 
 def together(*members):
-    """Joins that wait for each other."""
+    """Sends the joins concurrently, because they wait for each other."""
     with concurrent.futures.ThreadPoolExecutor(len(members)) as pool:
-        for m, answer in zip(members, list(pool.map(lambda m: m.join(), members))):
-            m.script.say("%s/%s join -> %s" % (m.group, m.name, answer.replace("leads", "in it").replace("follows", "in it")))
+        for m, response in zip(members, list(pool.map(lambda m: m.join(), members))):
+            m.script.say("%s/%s join -> %s" % (m.group, m.name, response.replace("leads", "in it").replace("follows", "in it")))
 
 
 def mixture(s):
@@ -210,7 +210,7 @@ def mixture(s):
     one.owned = {}
     s.beat("mixed", "new", 2, owned="")
     one.does("beat", "join", "sync", "beat")
-    s.beat("mixed", "new", 2, owned="")  # everything is with somebody now: who has what does not matter below
+    s.beat("mixed", "new", 2, owned="")  # every partition has an owner now; which one does not matter below
     one.generation -= 1
     one.does("beat", "sync")
     one.generation += 1
@@ -221,7 +221,7 @@ def mixture(s):
     s.describe("mixed")
     s.say("describe -> %s" % (s.client.describe_group("mixed")[:2],))
     together(one, two)
-    leader, other = (one, two) if one.leads else (two, one)
+    leader, other = (one, two) if one.is_leader else (two, one)
     s.say("leader sync -> " + leader.sync({leader: {"foo": (0, 1)}, other: {"foo": (2,)}}))
     s.say("other sync -> " + other.sync())
     one.does("beat", "leave", "leave")
@@ -232,18 +232,18 @@ def settings(s):
     asker, group = questions.Asker(s.port), 32
 
     def show(name, *keys):
-        answer = asker.call("DescribeConfigs", 4, {"includeSynonyms": 1, "resources": [
+        response = asker.call("DescribeConfigs", 4, {"includeSynonyms": 1, "resources": [
             {"resourceType": group, "resourceName": name, "configurationKeys": list(keys) or None}]})["results"][0]
-        s.say("%s: error %d" % (name, answer["errorCode"]))
-        for entry in sorted(answer["configs"], key=lambda e: e["name"]):
+        s.say("%s: error %d" % (name, response["errorCode"]))
+        for entry in sorted(response["configs"], key=lambda e: e["name"]):
             if entry["name"].startswith("consumer."):
                 s.say("  %s" % " ".join("%s=%s" % item for item in sorted(entry.items())))
 
     def alter(name, key, operation, value):
-        answer = asker.call("IncrementalAlterConfigs", 1, {"validateOnly": 0, "resources": [
+        response = asker.call("IncrementalAlterConfigs", 1, {"validateOnly": 0, "resources": [
             {"resourceType": group, "resourceName": name, "configs": [
                 {"name": key, "configOperation": operation, "value": value}]}]})["responses"][0]
-        s.say("%s: %s %d %s -> error %d %s" % (name, key, operation, value, answer["errorCode"], answer["errorMessage"]))
+        s.say("%s: %s %d %s -> error %d %s" % (name, key, operation, value, response["errorCode"], response["errorMessage"]))
 
     show("settings")
     show("")
@@ -269,7 +269,7 @@ def play(port):
     return script.lines
 
 
-def answers_are_kafkas():
+def responses_match_kafka():
     broker = Broker("script", SETTINGS).start()
     lines = play(broker.port)
     with open(EXPECTED) as f:
@@ -280,8 +280,8 @@ def answers_are_kafkas():
     broker.stop()
 
 
-def members_go_on_when_the_broker_comes_back():
-    """Killed and stopped in turns between heartbeats: no epoch is used again, nobody loses or shares a partition."""
+def members_continue_after_a_broker_restart():
+    """The broker is killed or stopped between heartbeats. No epoch is reused, and no partition is lost or shared."""
     broker = Broker("restart", SETTINGS).start()
     client = ConsumerClient(broker.port)
     client.create_topic("foo", 12)
@@ -314,4 +314,4 @@ if sys.argv[1:2] == ["--record"]:
     with open(EXPECTED, "w") as f:
         f.write("\n".join(play(int(sys.argv[2]))) + "\n")
 else:
-    run(answers_are_kafkas, members_go_on_when_the_broker_comes_back)
+    run(responses_match_kafka, members_continue_after_a_broker_restart)

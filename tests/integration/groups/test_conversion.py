@@ -1,4 +1,4 @@
-"""Topics with a codec of their own: workers convert, and nothing on the connection overtakes them."""
+"""Topics with their own compression.type: workers convert the batches, and no later request overtakes them."""
 import gzip
 from penstock import *
 
@@ -36,7 +36,7 @@ def a_connection_that_goes_away_leaves_whole_batches():
             other.send(0, 3, other.produce_body("left", data, acks=0 if i % 2 else 1))
         other.close()
     assert client.produce("left", batch([b"last"]))[0] == 0
-    values = wait_for(lambda: client.read_all("left"), "what was produced")
+    values = wait_for(lambda: client.read_all("left"), "the produced records")
     assert set(values) <= {payload(i) for i in range(5)} | {b"last"}, len(values)
 
 

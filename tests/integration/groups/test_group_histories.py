@@ -1,14 +1,14 @@
-"""Random histories of consumer groups (KIP-848) with classic members among them: every answer, and the group after each
-step, are those Apache Kafka 4.3.1 gave to the same dice (tests/vectors/group-histories.json.gz).
+"""Random histories of consumer groups (KIP-848) that include classic members. Every response, and the group's state after each
+step, must match Apache Kafka 4.3.1's for the same seeds (tests/vectors/group-histories.json.gz).
 
-  test_group_histories.py --record PORT    plays them to a Kafka with SETTINGS on that port and writes the file anew"""
+  test_group_histories.py --record PORT    plays them against a Kafka with SETTINGS on that port and rewrites the file"""
 import gzip, json, random, sys
 from penstock import ROOT
 from consumer_protocol import *
 
 RECORD = os.path.join(ROOT, "tests/vectors/group-histories.json.gz")
 SETTINGS = ["group.consumer.assignment.interval.ms=0", "group.consumer.max.session.timeout.ms=1800000",
-            "group.consumer.session.timeout.ms=1800000"]  # nothing happens by itself, however slow the machine
+            "group.consumer.session.timeout.ms=1800000"]  # no timer expires, however slow the machine
 HISTORIES, STEPS = 30, 60
 TOPICS = {"ta": 4, "tb": 3, "tc": 1}
 SUBSCRIPTIONS = (["ta"], ["tb"], ["ta", "tb"], ["ta", "tb", "tc"], ["tc", "not there"])
@@ -20,7 +20,7 @@ def show(partitions):
 
 
 class Modern:
-    """A member of the consumer protocol that does not always do what it should."""
+    """A member of the consumer protocol that sometimes misbehaves. The keys of WAYS appear in the recording."""
     WAYS = {"beats": 40, "says everything": 10, "says half of what it has": 5, "is an epoch behind": 4, "is an epoch ahead": 1,
             "leaves": 4, "leaves for a while": 5, "joins again": 4, "subscribes": 10, "does not say what it has": 6, "moves": 2,
             "loses the answer": 2}
@@ -30,23 +30,23 @@ class Modern:
         self.epoch, self.previous, self.owned, self.topics = 0, 0, {}, ["ta"]
 
     def request(self, way):
-        owned, dice = self.owned, self.history.dice
+        owned, rng = self.owned, self.history.rng
         if way.startswith("leaves"):
             return -1 if way == "leaves" else -2, {}
         if way == "subscribes":
-            self.topics = dice.choice(SUBSCRIPTIONS)
+            self.topics = rng.choice(SUBSCRIPTIONS)
         if self.epoch == 0 or way == "joins again":
             return 0, {"rebalance_ms": NO_TIMEOUT, "names": self.topics, "owned": {}, "assignor": "range"}
         if way == "says half of what it has":
             owned = {topic: sorted(parts)[::2] for topic, parts in owned.items()}
         epoch = {"is an epoch behind": self.previous, "is an epoch ahead": self.epoch + 1}.get(way, self.epoch)
         more = {"says everything": {"rebalance_ms": NO_TIMEOUT, "names": self.topics}, "subscribes": {"names": self.topics},
-                "moves": {"rack": "rack %d" % dice.randrange(3)}}.get(way, {})
+                "moves": {"rack": "rack %d" % rng.randrange(3)}}.get(way, {})
         return epoch, dict(more, owned=None if way == "does not say what it has" else owned)
 
     def act(self):
         h = self.history
-        way = h.dice.choices(list(self.WAYS), list(self.WAYS.values()))[0]
+        way = h.rng.choices(list(self.WAYS), list(self.WAYS.values()))[0]
         if (way == "leaves for a while" and self.instance is None) or (way == "leaves" and self is h.modern[0]):
             way = "beats"
         epoch, request = self.request(way)
@@ -54,14 +54,14 @@ class Modern:
         if request.get("owned") is not None:
             said += " with " + show(request["owned"])
             request["owned"] = [(h.ids[topic], sorted(parts)) for topic, parts in sorted(request["owned"].items()) if parts]
-        answer = h.client.beat(h.group, "id-" + self.name, epoch, instance=self.instance, **request)
-        given = None if answer["assignment"] is None else {h.ids[topic]: parts for topic, parts in answer["assignment"]}
-        h.say("%s: error %d, epoch %d, has %s" % (said, answer["error"], answer["epoch"], given and show(given)))
-        if answer["error"] or epoch < 0:
+        response = h.client.beat(h.group, "id-" + self.name, epoch, instance=self.instance, **request)
+        given = None if response["assignment"] is None else {h.ids[topic]: parts for topic, parts in response["assignment"]}
+        h.say("%s: error %d, epoch %d, has %s" % (said, response["error"], response["epoch"], given and show(given)))
+        if response["error"] or epoch < 0:
             self.epoch, self.owned = 0, {}
         elif way != "loses the answer":
-            self.previous = self.epoch if answer["epoch"] != self.epoch else self.previous
-            self.epoch, self.owned = answer["epoch"], self.owned if given is None else given
+            self.previous = self.epoch if response["epoch"] != self.epoch else self.previous
+            self.epoch, self.owned = response["epoch"], self.owned if given is None else given
 
 
 class Classic:
@@ -80,14 +80,14 @@ class Classic:
         return ask(self.history.client, api, version, dict(request, groupId=self.history.group))
 
     def act(self):
-        way = self.history.dice.choices(list(self.WAYS), list(self.WAYS.values()))[0]
+        way = self.history.rng.choices(list(self.WAYS), list(self.WAYS.values()))[0]
         me = {"memberId": self.id, "groupInstanceId": self.instance}
         result = getattr(self, way if way in ("sync", "beat", "leave") else "join")(way, me)
         self.history.say("%s: %s in generation %d: %s" % (self.name, way, self.epoch, result))
 
     def join(self, way, me):
         if way == "subscribe":
-            self.topics = self.history.dice.choice(SUBSCRIPTIONS[:3])
+            self.topics = self.history.rng.choice(SUBSCRIPTIONS[:3])
         if way == "begin again":
             me["memberId"], self.owned = "", {}
         a = self.ask("JoinGroup", 7, sessionTimeoutMs=NO_TIMEOUT, rebalanceTimeoutMs=NO_TIMEOUT, protocolType="consumer",
@@ -116,7 +116,7 @@ class Classic:
 class History:
     def __init__(self, client, ids, number):
         self.client, self.ids, self.group = client, ids, "history-%d" % number
-        self.dice, self.lines, self.names = random.Random(number), [], {}
+        self.rng, self.lines, self.names = random.Random(number), [], {}
         self.modern = [Modern(self, name, instance) for name, instance in (("a", None), ("b", None), ("c", None), ("s", "is"))]
         self.classic = [Classic(self, name, "i" + name) for name in "yz"] if number % 2 else []
 
@@ -124,13 +124,13 @@ class History:
         self.lines.append(line)
 
     def commit(self, member):
-        epoch = member.epoch + self.dice.choice((0, 0, 0, -1, 1))
+        epoch = member.epoch + self.rng.choice((0, 0, 0, -1, 1))
         topics = [{"name": t, "partitions": [{"partitionIndex": p, "committedOffset": 1, "committedMetadata": ""}
                                              for p in range(count)]} for t, count in TOPICS.items()]
-        answer = ask(self.client, "OffsetCommit", 9, {"groupId": self.group, "generationIdOrMemberEpoch": epoch, "memberId":
+        response = ask(self.client, "OffsetCommit", 9, {"groupId": self.group, "generationIdOrMemberEpoch": epoch, "memberId":
                                                       "id-" + member.name, "groupInstanceId": member.instance, "topics": topics})
         self.say("%s commits in epoch %d: %s" % (member.name, epoch, [[p["errorCode"] for p in t["partitions"]]
-                                                                      for t in answer["topics"]]))
+                                                                      for t in response["topics"]]))
         for who, known in (("id-" + member.name, epoch), (None, -1)):
             found, = ask(self.client, "OffsetFetch", 9, {"groups": [{"groupId": self.group, "memberId": who, "memberEpoch": known, "topics": [
                 {"name": "ta", "partitionIndexes": [0, 3]}]}]})["groups"]
@@ -144,14 +144,14 @@ class History:
                 show(m["target"])) for m in g["members"])
 
     def play(self):
-        self.modern[0].act()  # stays for good, and with it the protocol of the group
+        self.modern[0].act()  # this member never leaves, so the group keeps its protocol
         for _ in range(STEPS):
-            if self.classic and self.dice.random() < 0.35:
-                self.dice.choice(self.classic).act()
-            elif self.dice.random() < 0.1:
-                self.commit(self.dice.choice(self.modern))
+            if self.classic and self.rng.random() < 0.35:
+                self.rng.choice(self.classic).act()
+            elif self.rng.random() < 0.1:
+                self.commit(self.rng.choice(self.modern))
             else:
-                self.dice.choice(self.modern).act()
+                self.rng.choice(self.modern).act()
             self.describe()
         return self.lines
 
@@ -163,11 +163,11 @@ def play(port):
     client.find_coordinator("any")
     ids = client.topic_ids(*TOPICS)
     for number in range(HISTORIES):
-        client.describe("history-%d" % number)  # waits until its coordinator is there
+        client.describe("history-%d" % number)  # waits until its coordinator has loaded
         yield History(client, ids, number).play()
 
 
-def every_step_goes_as_with_kafka():
+def every_step_matches_kafka():
     with gzip.open(RECORD, "rt") as f:
         recorded = json.load(f)
     broker = Broker(settings=SETTINGS).start()
@@ -183,4 +183,4 @@ if sys.argv[1:2] == ["--record"]:
     with open(RECORD, "wb") as raw, gzip.GzipFile("", "wb", mtime=0, fileobj=raw) as f:
         f.write(json.dumps(list(play(int(sys.argv[2])))).encode())
 else:
-    run(every_step_goes_as_with_kafka)
+    run(every_step_matches_kafka)

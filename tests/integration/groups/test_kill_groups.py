@@ -1,7 +1,6 @@
-"""Members of both protocols commit rising offsets, come and go, while the broker is killed under them.
+"""Members of both protocols commit increasing offsets, join and leave, while the broker is killed repeatedly.
 
-What was acknowledged is there afterwards, and nobody else ever commits for a partition in an epoch (a generation) that has had
-an owner."""
+Acknowledged commits must survive, and only one member may ever commit for a partition in one epoch (or generation)."""
 import random, threading
 from consumer_protocol import *
 
@@ -12,7 +11,7 @@ SETTINGS = ["group.initial.rebalance.delay.ms=0", "group.consumer.assignment.int
 
 
 class Group:
-    """What its members may rely on, and what they have seen."""
+    """A group's members, with the offsets that they have sent and that were acknowledged."""
 
     def __init__(self, name, port, protocol):
         self.name, self.port, self.protocol = name, port, protocol
@@ -37,7 +36,7 @@ class Group:
 
 
 class Member(threading.Thread):
-    """Joins, commits, joins again; a protocol says how."""
+    """Joins, commits and rejoins. A subclass supplies the protocol."""
 
     def __init__(self, group, name):
         super().__init__(daemon=True)
@@ -52,8 +51,8 @@ class Member(threading.Thread):
                 while not self.group.done:
                     self.turn(client)
             except (Closed, OSError):
-                continue  # the broker is dead, or not there again yet
-            except Exception as failure:  # the main thread tells it
+                continue  # the broker was killed and has not restarted yet
+            except Exception as failure:  # the main thread reports it
                 self.group.failure = self.group.failure or "%s: %r" % (self.client_name, failure)
                 return
             finally:
@@ -61,7 +60,7 @@ class Member(threading.Thread):
                     client.close()
 
     def commit(self, client, partitions, epoch, version):
-        """For one partition after the other, from where the last owner was.  False: out of the group."""
+        """Commits for each partition, continuing from its last owner's offset. Returns False if fenced."""
         g = self.group
         for p in partitions:
             if p not in self.at:
@@ -96,17 +95,17 @@ class Modern(Member):
             self.leaving = False
             self.begin()
         more = dict(rebalance_ms=60000, names=["t"]) if self.epoch == 0 else {}
-        answer = client.beat(self.group.name, self.id, self.epoch, owned=self.owned, **more)
-        if answer["error"]:
-            assert answer["error"] in FENCED, answer
+        response = client.beat(self.group.name, self.id, self.epoch, owned=self.owned, **more)
+        if response["error"]:
+            assert response["error"] in FENCED, response
             self.begin()
             return
-        self.epoch = answer["epoch"]
-        if answer["assignment"] is not None:
-            self.owned = answer["assignment"]
+        self.epoch = response["epoch"]
+        if response["assignment"] is not None:
+            self.owned = response["assignment"]
         mine = [p for _, parts in self.owned for p in parts]
         self.at = {p: at for p, at in self.at.items() if p in mine}
-        self.commit(client, mine, self.epoch, 9)  # a refusal: the next heartbeat tells why
+        self.commit(client, mine, self.epoch, 9)  # after an error, the next heartbeat returns the cause
 
 
 class Classic(Member):
@@ -121,7 +120,7 @@ class Classic(Member):
         given = {m: bytes(p for p in range(PARTITIONS) if p % len(others) == i) for i, m in enumerate(sorted(others))}
         error, mine = client.sync(self.group.name, generation, self.id, given)
         assert error in FENCED | {0}, error
-        if not error:  # a broker that dies before this answer has given nothing
+        if not error:  # without this response, the member owns nothing
             self.generation, self.mine, self.at = generation, list(mine or b""), {}
         return None
 
@@ -160,7 +159,7 @@ def offsets_and_epochs_survive_kills():
             g.check(client)
     for g in groups:
         g.done = True
-    broker.kill()  # who waits for the others to join need not wait longer
+    broker.kill()  # releases members that are waiting in JoinGroup
     for g in groups:
         for m in g.members:
             m.join(60)

@@ -8,7 +8,7 @@ client = GroupClient(broker.port)
 assert client.create_topic("t", 10)[0] == 0 and client.create_topic("u")[0] == 0
 
 
-def the_offsets_topic_is_made_when_a_coordinator_is_looked_for():
+def find_coordinator_creates_the_offsets_topic():
     r = client.call(9, 2, string("early") + struct.pack(">i", -1))
     assert (r.take("i"), r.take("h")) == (0, NOT_AVAILABLE)
     assert client.find_coordinator("readers")[:2] == (0, 1)
@@ -16,7 +16,7 @@ def the_offsets_topic_is_made_when_a_coordinator_is_looked_for():
     assert client.fetch("__consumer_offsets", 0, partition=50)[0] == 3
 
 
-def what_is_committed_is_fetched():
+def committed_offsets_are_fetched():
     assert client.commit("readers", {("t", 0): 5, ("t", 3): 7, ("u", 0): 9}, metadata="märk") == 0
     assert client.committed("readers") == {("t", 0): (5, "märk"), ("t", 3): (7, "märk"), ("u", 0): (9, "märk")}
     assert client.committed("readers", [("t", 3), ("t", 4)]) == {("t", 3): (7, "märk"), ("t", 4): (-1, "")}
@@ -38,7 +38,7 @@ def a_member_of_no_group_is_refused():
     assert client.committed("unknown") == {}
 
 
-def long_metadata_is_refused_for_its_partition_alone():
+def long_metadata_is_refused_only_for_its_partition():
     assert client.commit("long", {("t", 0): 5}, metadata="x" * 4097) == 12
     assert client.commit("long", {("t", 0): 6}, metadata="ü" * 4096) == 0
     assert client.committed("long", [("t", 0)]) == {("t", 0): (6, "ü" * 4096)}
@@ -74,7 +74,7 @@ def groups_of_a_directory_kafka_has_written_are_found():
     other.stop()
 
 
-run(the_offsets_topic_is_made_when_a_coordinator_is_looked_for, what_is_committed_is_fetched,
-    offsets_belong_to_partitions_that_exist,    a_member_of_no_group_is_refused, long_metadata_is_refused_for_its_partition_alone,
+run(find_coordinator_creates_the_offsets_topic, committed_offsets_are_fetched,
+    offsets_belong_to_partitions_that_exist,    a_member_of_no_group_is_refused, long_metadata_is_refused_only_for_its_partition,
     a_restart_and_a_kill_keep_every_offset, groups_of_a_directory_kafka_has_written_are_found)
 broker.stop()

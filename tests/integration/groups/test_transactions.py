@@ -1,4 +1,4 @@
-"""Transactions through a real daemon: what readers see of them, and that a kill in the middle tears none apart.
+"""Transactions through a real daemon: what consumers see of them, and that they stay atomic when the broker is killed.
 
 PENSTOCK_KILLS: how many kills (default 4)."""
 import random, threading
@@ -41,7 +41,7 @@ def a_waiting_reader_is_woken_by_the_commit():
     assert found and found[0]["records"], found
 
 
-def a_transaction_nobody_ends_is_aborted():
+def an_abandoned_transaction_is_aborted():
     assert client.create_topic("late")[0] == 0
     producer = Producer(client, "late", timeout_ms=300)
     assert producer.send("late", [b"v"])[0] == 0
@@ -52,46 +52,46 @@ def a_transaction_nobody_ends_is_aborted():
 
 
 def records_come_only_with_their_transaction():
-    """A late request must not open a transaction that nobody will end."""
+    """A late request must not open a transaction that no coordinator will end."""
     producer = Producer(client, "stray", epochs=False)
     assert producer.send("t", [b"v"])[0] == 0 and producer.end(False) == 0
-    producer.added.add(("t", 0))  # it believes so
+    producer.added.add(("t", 0))  # so the producer skips AddPartitionsToTxn
     assert producer.send("t", [b"v"])[0] == ABORTABLE
     assert fetch(client, "t")["lastStableOffset"] == client.list_offset("t", -1)[2]
 
 
-def leaders_of_partitions_ask_for_their_clients():
-    """AddPartitionsToTxn as brokers send it: many transactions at once, to look or to add."""
-    def asked(*wanted):
-        answer = ask(client, "AddPartitionsToTxn", 5, {"transactions": [{
-            "transactionalId": txn_id, "producerId": producer.id, "producerEpoch": producer.epoch, "verifyOnly": look,
-            "topics": [{"name": "t", "partitions": partitions}]} for txn_id, producer, look, partitions in wanted]})
-        assert answer["errorCode"] == 0
-        assert [result["transactionalId"] for result in answer["resultsByTransaction"]] == [txn_id for txn_id, *_ in wanted]
+def partition_leaders_verify_and_add_for_their_clients():
+    """AddPartitionsToTxn as brokers send it: many transactions at once, to verify or to add."""
+    def add_partitions(*wanted):
+        response = ask(client, "AddPartitionsToTxn", 5, {"transactions": [{
+            "transactionalId": txn_id, "producerId": producer.id, "producerEpoch": producer.epoch, "verifyOnly": verify_only,
+            "topics": [{"name": "t", "partitions": partitions}]} for txn_id, producer, verify_only, partitions in wanted]})
+        assert response["errorCode"] == 0
+        assert [result["transactionalId"] for result in response["resultsByTransaction"]] == [txn_id for txn_id, *_ in wanted]
         return [[part["partitionErrorCode"] for part in result["topicResults"][0]["resultsByPartition"]]
-                for result in answer["resultsByTransaction"]]
+                for result in response["resultsByTransaction"]]
 
     one, two = Producer(client, "asked-1"), Producer(client, "asked-2")
     assert one.send("t", [b"v"])[0] == 0
-    assert asked(("asked-1", one, True, [0, 1]), ("asked-2", two, False, [1]), ("nobody", two, True, [0]),
+    assert add_partitions(("asked-1", one, True, [0, 1]), ("asked-2", two, False, [1]), ("nobody", two, True, [0]),
                  ("asked-1", two, True, [0]), ("asked-2", two, False, [0, 99])) == [
         [0, ABORTABLE], [0], [49], [49], [55, 3]]
-    assert asked(("asked-2", two, True, [0, 1])) == [[ABORTABLE, 0]]
+    assert add_partitions(("asked-2", two, True, [0, 1])) == [[ABORTABLE, 0]]
     assert one.end(False) == 0 and two.end(False) == 0
 
 
 def transactions_go_on_when_their_version_is_lowered():
     def set_version(level, kind):
-        answer = ask(client, "UpdateFeatures", 1, {"timeoutMs": 30000, "featureUpdates": [
+        response = ask(client, "UpdateFeatures", 1, {"timeoutMs": 30000, "featureUpdates": [
             {"feature": "transaction.version", "maxVersionLevel": level, "upgradeType": kind}]})
-        assert answer["errorCode"] == 0, answer
+        assert response["errorCode"] == 0, response
 
     assert client.create_topic("levels")[0] == 0
     for level, kind in ((1, 2), (0, 2), (2, 1)):
         left = Producer(client, "level-%d" % level)
         assert left.send("levels", [b"left"])[0] == 0
         set_version(level, kind)
-        after = Producer(client, "level-%d" % level, epochs=level == 2)  # aborts what was left
+        after = Producer(client, "level-%d" % level, epochs=level == 2)  # aborts the open transaction
         assert after.epoch == left.epoch + 2
         assert after.send("levels", [b"after"])[0] == 0 and after.end() == 0
         assert left.send("levels", [b"late"])[0] == INVALID_EPOCH
@@ -100,23 +100,23 @@ def transactions_go_on_when_their_version_is_lowered():
 # ---- kills ----
 
 class Worker(threading.Thread):
-    """Transaction n of a worker: "<worker>-<n>" to every partition, and n as its group's offset."""
+    """Transaction n of a worker writes "<worker>-<n>" to every partition, and commits n as its group's offset."""
 
     def __init__(self, number):
         super().__init__()
         self.number, self.group = number, "group-%d" % number
-        self.next, self.committed, self.doubtful = 0, set(), set()
+        self.next, self.committed, self.uncertain = 0, set(), set()
 
     def commit_offset(self, producer):
         version = 5 if producer.epochs else 3
         if not producer.epochs:
             assert patient(lambda: (ask(producer.client, "AddOffsetsToTxn", 3, {
                 **producer.who(), "groupId": self.group})["errorCode"],), "the group's partition")[0] == 0
-        answer = lambda: (ask(producer.client, "TxnOffsetCommit", version, {
+        response = lambda: (ask(producer.client, "TxnOffsetCommit", version, {
             **producer.who(), "groupId": self.group, "topics": [{"name": "t", "partitions": [
                 {"partitionIndex": 0, "committedOffset": self.next, "committedMetadata": ""}]}]})
             ["topics"][0]["partitions"][0]["errorCode"],)
-        assert patient(answer, "the offset")[0] == 0
+        assert patient(response, "the offset")[0] == 0
 
     def transaction(self, producer, commit):
         value = b"%d-%d" % (self.number, self.next)
@@ -124,10 +124,10 @@ class Worker(threading.Thread):
             assert producer.send("t", [value], partition)[0] == 0
         self.commit_offset(producer)
         if commit:
-            self.doubtful.add(self.next)
+            self.uncertain.add(self.next)
         assert producer.end(commit) == 0
         if commit:
-            self.doubtful.discard(self.next)
+            self.uncertain.discard(self.next)
             self.committed.add(self.next)
 
     def run(self):
@@ -141,7 +141,7 @@ class Worker(threading.Thread):
 
 
 def check(workers):
-    """Every open transaction has been ended by a new producer: nothing may be left undecided."""
+    """New producers have ended all open transactions, so none may be undecided."""
     seen = [sorted(read_committed(client, "t", partition)) for partition in range(PARTITIONS)]
     assert all(values == seen[0] for values in seen), "partitions differ"
     assert len(set(seen[0])) == len(seen[0]), "a record twice"
@@ -149,12 +149,12 @@ def check(workers):
         prefix = b"%d-" % worker.number
         found = {int(value[len(prefix):]) for value in seen[0] if value.startswith(prefix)}
         assert worker.committed <= found, ("lost", worker.number, worker.committed - found)
-        assert found <= worker.committed | worker.doubtful, ("aborted but seen", worker.number, found - worker.committed)
+        assert found <= worker.committed | worker.uncertain, ("aborted but seen", worker.number, found - worker.committed)
         offset = client.committed(worker.group, [("t", 0)])["t", 0][0]
         assert offset == max(found, default=-1), ("offset", worker.number, offset, max(found, default=-1))
 
 
-def a_kill_tears_no_transaction_apart():
+def transactions_stay_atomic_across_kills():
     global client
     draw, workers = random.Random(7), [Worker(number) for number in range(PRODUCERS)]
     for _ in range(int(os.environ.get("PENSTOCK_KILLS", "4"))):
@@ -170,16 +170,16 @@ def a_kill_tears_no_transaction_apart():
         for worker in workers:
             Producer(client, "worker-%d" % worker.number)
         check(workers)
-        workers = [successor(worker) for worker in workers]
+        workers = [replacement(worker) for worker in workers]
 
 
-def successor(worker):
+def replacement(worker):
     other = Worker(worker.number)
-    other.next, other.committed, other.doubtful = worker.next, worker.committed, worker.doubtful
+    other.next, other.committed, other.uncertain = worker.next, worker.committed, worker.uncertain
     return other
 
 
-run(readers_see_whole_transactions, a_waiting_reader_is_woken_by_the_commit, a_transaction_nobody_ends_is_aborted,
-    records_come_only_with_their_transaction, leaders_of_partitions_ask_for_their_clients,
-    transactions_go_on_when_their_version_is_lowered, a_kill_tears_no_transaction_apart)
+run(readers_see_whole_transactions, a_waiting_reader_is_woken_by_the_commit, an_abandoned_transaction_is_aborted,
+    records_come_only_with_their_transaction, partition_leaders_verify_and_add_for_their_clients,
+    transactions_go_on_when_their_version_is_lowered, transactions_stay_atomic_across_kills)
 broker.stop()

@@ -1,4 +1,4 @@
-/* Brokers that advertise nothing for the listener a client has come in by. */
+/* Brokers that advertise no endpoint on the client's listener. */
 #include "broker/metadata/metadata.h"
 #include "broker/options/listeners.h"
 #include "broker/request/forward.h"
@@ -18,7 +18,7 @@
 
 #include <cmocka.h>
 
-/* ---- a call that ends here ---- */
+/* ---- stubs that capture the response ---- */
 
 static union {
     struct metadata_response metadata;
@@ -46,14 +46,14 @@ void call_on_control(struct call *call, api_handler handler)
     handler(call);
 }
 
-/* A broker alone asks nobody. */
+/* A standalone broker forwards nothing. */
 void forward_request(struct forwarding *forwarding)
 {
     (void)forwarding;
     fail();
 }
 
-/* ---- the stage ---- */
+/* ---- the fixture ---- */
 
 #define OUTSIDE 0 /* indexes of the listeners */
 #define INSIDE  1
@@ -100,7 +100,7 @@ static int tear_down(void **state)
 {
     struct fixture *f = *state;
 
-    arena_free(f->call.arena); /* lets go of images */
+    arena_free(f->call.arena); /* releases the images */
     metadata_close(f->env.metadata);
     temp_dir_remove(f->root);
     free(f);
@@ -126,14 +126,14 @@ static const struct metadata_response_partition *ask_metadata(struct fixture *f,
     struct metadata_request_topic topic = {.name = STR_LITERAL("t")};
     struct metadata_request request = {.topics = &topic, .topics_count = 1};
 
-    f->env.node_id = 2; /* another broker is asked, which has no logs to look at */
+    f->env.node_id = 2; /* the request goes to another broker, which has no logs to check */
     ask(f, listener, version, api_handle_metadata, &request, sizeof answer.metadata);
     assert_int_equal(answer.metadata.topics_count, 1);
     assert_int_equal(answer.metadata.topics[0].partitions_count, 1);
     return &answer.metadata.topics[0].partitions[0];
 }
 
-static void metadata_has_no_broker_and_no_leader_there(void **state)
+static void metadata_omits_unreachable_brokers_and_leaders(void **state)
 {
     static const struct {
         int16_t version;
@@ -159,7 +159,7 @@ static void metadata_has_no_broker_and_no_leader_there(void **state)
     }
 }
 
-static void descriptions_have_none_either(void **state)
+static void describe_topic_partitions_omits_unreachable_leaders(void **state)
 {
     struct describe_cluster_request cluster = {.endpoint_type = 1};
     struct describe_topic_partitions_request_topic_request topic = {STR_LITERAL("t")};
@@ -182,8 +182,8 @@ int main(void)
 {
 #define ROW(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        ROW(metadata_has_no_broker_and_no_leader_there),
-        ROW(descriptions_have_none_either),
+        ROW(metadata_omits_unreachable_brokers_and_leaders),
+        ROW(describe_topic_partitions_omits_unreachable_leaders),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* Groups as administrators see them, and how they and their offsets end. */
+/* Listing, describing and deleting groups, and the deletion and expiry of their offsets. */
 #include "broker/group/core/group_config.h"
 #include "broker/group/core/offset_requests.h"
 #include "broker/group/group_requests.h"
@@ -78,7 +78,7 @@ static int16_t delete_offset(const char *group, const char *topic, int32_t parti
     return error;
 }
 
-/* Ids of the groups that pass, in the order of their names. */
+/* Returns the sorted ids of the groups that pass the filters. */
 static const char *listed(const char *state, const char *type)
 {
     static char text[64];
@@ -177,7 +177,7 @@ static void offsets_are_deleted_one_by_one(void **state)
     group_fixture_restart(&fixture);
     assert_false(has_offset("s", "t", 0));
     assert_true(has_offset("s", "t", 1));
-    stable_group(&fixture, members, 1); /* its subscription is not understood: every topic may be in use */
+    stable_group(&fixture, members, 1); /* its subscription cannot be parsed, so any topic may be in use */
     commit("g", &members[0], "t", 0, -1);
     assert_int_equal(delete_offset("g", "t", 0), KAFKA_GROUP_SUBSCRIBED_TO_TOPIC);
 }
@@ -253,7 +253,7 @@ static void offsets_of_a_group_expire_after_it_became_empty(void **state)
     assert_string_equal(listed(NULL, NULL), "");
 }
 
-/* A member whose subscription says "t", as consumers write it. */
+/* Joins a member with a real consumer subscription to "t". */
 static struct member join_subscribed(void)
 {
     static const char subscription[] = {0, 0, 0, 0, 0, 1, 0, 1, 't', -1, -1, -1, -1};
@@ -278,7 +278,7 @@ static struct member join_subscribed(void)
     return member;
 }
 
-static void a_group_at_work_keeps_the_offsets_of_its_topics_only(void **state)
+static void an_active_group_keeps_only_offsets_of_subscribed_topics(void **state)
 {
     struct member member = join_subscribed();
 
@@ -294,7 +294,7 @@ static void a_group_at_work_keeps_the_offsets_of_its_topics_only(void **state)
     assert_false(has_offset("g", "former", 0));
 }
 
-static void an_old_client_says_how_long_its_offsets_live(void **state)
+static void an_old_client_sets_the_retention_of_its_offsets(void **state)
 {
     (void)state;
     commit("s", NULL, "t", 0, DAY_MS);
@@ -317,8 +317,7 @@ static void settings_of_a_group_must_fit_together(void **state)
          "group.consumer.min.session.timeout.ms"},
         {"6000", "6000", "consumer.session.timeout.ms must be greater than consumer.heartbeat.interval.ms"},
         {"5000", NULL,
-         "consumer.session.timeout.ms must be greater than consumer.heartbeat.interval.ms"}, /* the
-                                                                                                default */
+         "consumer.session.timeout.ms must be greater than consumer.heartbeat.interval.ms"}, /* the default */
         {"5001", NULL, ""},
     };
     struct buf reason;
@@ -353,8 +352,8 @@ int main(void)
         TEST(the_log_names_the_group_whose_offsets_expire),
         TEST(offsets_of_a_simple_group_expire_after_their_commit),
         TEST(offsets_of_a_group_expire_after_it_became_empty),
-        TEST(a_group_at_work_keeps_the_offsets_of_its_topics_only),
-        TEST(an_old_client_says_how_long_its_offsets_live),
+        TEST(an_active_group_keeps_only_offsets_of_subscribed_topics),
+        TEST(an_old_client_sets_the_retention_of_its_offsets),
         TEST(settings_of_a_group_must_fit_together),
     };
 

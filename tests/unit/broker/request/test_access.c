@@ -1,4 +1,4 @@
-/* What a caller may use: the dispatch table's word on it, and the ways to topics. */
+/* Authorization: the permissions in the dispatch table, and the lookups of topics and partitions. */
 #include "broker/api/dispatch.h"
 #include "broker/partition/registry.h"
 #include "broker/request/call_access.h"
@@ -18,8 +18,8 @@
 static const struct api_row row = {.key = API_FETCH, .operation = ACL_READ, .resource = ACL_TOPIC};
 static const struct uuid foreign_id = {.bytes = {2}};
 
-/* An operation that makes no sense for its resource is a row filled in by mistake. */
-static void every_api_says_what_it_needs(void **state)
+/* An operation that does not apply to its resource type indicates a mistake in the row. */
+static void every_api_declares_its_permission(void **state)
 {
     unsigned count;
     const struct api_row *rows = dispatch_rows(&count);
@@ -60,7 +60,7 @@ static const struct authorizer readers = {.allows = only_reads};
 static const struct authorizer locked = {.allows = nothing};
 
 /* The numbers are Kafka's. */
-static void authorized_operations_are_those_that_the_resource_knows(void **state)
+static void authorized_operations_depend_on_the_resource_type(void **state)
 {
     struct api_env env = {.authorizer = NULL};
     struct call call = {.env = &env, .principal = &principal_anonymous};
@@ -96,8 +96,8 @@ static int16_t find_by_id(const struct call *call, enum acl_operation operation,
     return error;
 }
 
-/* The topic has two partitions, of which the second is elsewhere. */
-static void a_refusal_does_not_tell_what_exists(void **state)
+/* The topic has two partitions; the second is on another broker. */
+static void a_denial_does_not_reveal_what_exists(void **state)
 {
     struct api_env env = {.authorizer = &readers};
     struct call call = {.env = &env, .principal = &principal_anonymous, .row = &row};
@@ -144,7 +144,7 @@ static void a_refusal_does_not_tell_what_exists(void **state)
     temp_dir_remove(root);
 }
 
-/* ---- topics among other things ---- */
+/* ---- topics inside group and transaction requests ---- */
 
 static bool is_even(const struct authorizer *authorizer, const struct principal *principal,
                     enum acl_operation operation, enum acl_resource resource, struct str name)
@@ -161,7 +161,7 @@ struct element {
     int number;
 };
 
-static void topics_are_sorted_by_what_the_caller_may(void **state)
+static void authorized_topics_are_sorted_first(void **state)
 {
     static const char digits[] = "0123456789";
     struct api_env env = {.authorizer = NULL};
@@ -225,10 +225,10 @@ static void writing_to_any_topic_is_enough_for_a_producer_id(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_api_says_what_it_needs),
-        cmocka_unit_test(authorized_operations_are_those_that_the_resource_knows),
-        cmocka_unit_test(a_refusal_does_not_tell_what_exists),
-        cmocka_unit_test(topics_are_sorted_by_what_the_caller_may),
+        cmocka_unit_test(every_api_declares_its_permission),
+        cmocka_unit_test(authorized_operations_depend_on_the_resource_type),
+        cmocka_unit_test(a_denial_does_not_reveal_what_exists),
+        cmocka_unit_test(authorized_topics_are_sorted_first),
         cmocka_unit_test(writing_to_any_topic_is_enough_for_a_producer_id),
     };
 

@@ -1,4 +1,4 @@
-/* Requests that only controllers can serve, on their way there and back. */
+/* Forwarding requests to the controller, and returning its responses. */
 #include "broker/metadata/metadata.h"
 #include "broker/peers/peers.h"
 #include "common/bug.h"
@@ -117,7 +117,7 @@ static int tear_down(void **state)
 
 static const struct unregister_broker_request seven = {.broker_id = 7};
 
-static void the_answer_is_the_controllers(void **state)
+static void the_client_gets_the_controllers_response(void **state)
 {
     const struct unregister_broker_response *response = api_ask(&stage, API_UNREGISTER_BROKER, 0, &seven);
 
@@ -126,12 +126,13 @@ static void the_answer_is_the_controllers(void **state)
     assert_true(str_equal_text(response->error_message, "it is seven"));
 }
 
-static void trouble_between_nodes_is_no_fault_of_the_client(void **state)
+static void envelope_errors_are_not_blamed_on_the_client(void **state)
 {
     const struct unregister_broker_response *response;
 
     (void)state;
-    envelope_error = KAFKA_CLUSTER_AUTHORIZATION_FAILED; /* it is this broker that may not forward */
+    /* this broker, not the client, lacks the permission */
+    envelope_error = KAFKA_CLUSTER_AUTHORIZATION_FAILED;
     response = api_ask(&stage, API_UNREGISTER_BROKER, 0, &seven);
     assert_int_equal(response->error_code, KAFKA_UNKNOWN_SERVER_ERROR);
     envelope_error = KAFKA_NONE;
@@ -163,16 +164,16 @@ static int16_t highest_version(int16_t api_key)
     return -1;
 }
 
-static void clients_hear_of_versions_that_both_serve(void **state)
+static void api_versions_lists_what_broker_and_controller_support(void **state)
 {
     (void)state;
-    while (highest_version(API_DELETE_TOPICS) != 5) /* once the controller has been asked */
+    while (highest_version(API_DELETE_TOPICS) != 5) /* until the controller's versions are known */
         usleep(1000);
     assert_int_equal(highest_version(API_CREATE_TOPICS), -1);
     assert_int_equal(highest_version(API_METADATA), 13);
 }
 
-static void each_topic_has_the_error_of_an_unanswered_request(void **state)
+static void each_topic_gets_the_error_of_a_timed_out_request(void **state)
 {
     struct str names[] = {STR_LITERAL("a"), STR_LITERAL("b")};
     struct delete_topics_request request = {.topic_names = names, .topic_names_count = 2};
@@ -197,11 +198,11 @@ static void each_topic_has_the_error_of_an_unanswered_request(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_answer_is_the_controllers),
-        cmocka_unit_test(trouble_between_nodes_is_no_fault_of_the_client),
+        cmocka_unit_test(the_client_gets_the_controllers_response),
+        cmocka_unit_test(envelope_errors_are_not_blamed_on_the_client),
         cmocka_unit_test(a_version_the_controller_lacks_ends_the_connection),
-        cmocka_unit_test(clients_hear_of_versions_that_both_serve),
-        cmocka_unit_test(each_topic_has_the_error_of_an_unanswered_request),
+        cmocka_unit_test(api_versions_lists_what_broker_and_controller_support),
+        cmocka_unit_test(each_topic_gets_the_error_of_a_timed_out_request),
     };
 
     return cmocka_run_group_tests(tests, set_up, tear_down);

@@ -1,4 +1,4 @@
-/* Requests about topics and their settings, from a caller who may not do everything. */
+/* Requests about topics and their settings, from a principal with limited permissions. */
 #include "broker/metadata/metadata.h"
 #include "broker/options/options.h"
 #include "broker/request/forward.h"
@@ -20,7 +20,7 @@
 
 #include <cmocka.h>
 
-/* ---- a call that ends here ---- */
+/* ---- stubs that capture the response ---- */
 
 static union {
     struct create_topics_response created;
@@ -50,7 +50,7 @@ void call_on_control(struct call *call, api_handler handler)
     handler(call);
 }
 
-/* A broker alone asks nobody. */
+/* A standalone broker forwards nothing. */
 void forward_request(struct forwarding *forwarding)
 {
     (void)forwarding;
@@ -63,7 +63,7 @@ void forward_close(struct call *call)
     fail();
 }
 
-/* ---- the stage ---- */
+/* ---- the fixture ---- */
 
 struct fixture {
     char *root;
@@ -135,7 +135,7 @@ static int tear_down(void **state)
 {
     struct fixture *f = *state;
 
-    arena_free(f->call.arena); /* lets go of images */
+    arena_free(f->call.arena); /* releases the images */
     metadata_close(f->env.metadata);
     options_free(&f->options);
     temp_dir_remove(f->root);
@@ -172,7 +172,7 @@ static void delete_topic(struct fixture *f, struct str name, struct uuid id)
     ask(f, api_handle_delete_topics, ACL_DELETE, &request, sizeof answer.deleted);
 }
 
-/* -1: there is no such topic. */
+/* Returns -1 if the topic does not exist. */
 static int32_t partition_count(struct fixture *f, struct str name)
 {
     const struct metadata_image *image = metadata_acquire(f->env.metadata);

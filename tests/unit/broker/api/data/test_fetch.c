@@ -1,4 +1,4 @@
-/* What a Fetch answers, version by version, and what becomes of one that waits. */
+/* Fetch responses, version by version, and fetches that wait for records. */
 #include "broker/api/data/fetch_session.h"
 #include "broker/metadata/metadata.h"
 #include "broker/options/listeners.h"
@@ -22,7 +22,7 @@ enum { WHOLE, OFFLINE }; /* the partitions */
 
 static const struct listener_addresses listeners = {
     .at = {{.name = "OUTSIDE", .host = "a.example", .port = 9092}}, .count = 1};
-static struct uuid topic_id; /* as the metadata has made it */
+static struct uuid topic_id; /* as assigned by the metadata */
 static const struct batch_spec three = {.count = 3, .value_bytes = 100, .timestamp_ms = FIXTURE_NOW_MS};
 
 static struct log_fixture fixture;
@@ -31,7 +31,7 @@ static struct partition *whole;
 static char *root;           /* of the metadata */
 static uint32_t batch_bytes; /* of `three` */
 
-/* Names the leader, for those who have to go elsewhere. */
+/* The metadata supplies the leader for leader hints. */
 static struct metadata *open_metadata(const char *dir)
 {
     struct metadata_endpoint endpoint = {
@@ -108,7 +108,7 @@ static void append(int32_t leader_epoch)
     free(bytes);
 }
 
-/* A request for one partition, ready to be changed. */
+/* A request for one partition, which a test may modify. */
 struct request {
     struct fetch_request fetch;
     struct fetch_request_topic topic;
@@ -146,7 +146,7 @@ static const struct fetch_response_partition_data *fetch(const struct request *r
     return only_partition(api_ask(&stage, API_FETCH, version, &request->fetch));
 }
 
-static void a_partition_without_its_log_is_one_to_ask_for_again(void **state)
+static void an_offline_partition_gets_a_retriable_error(void **state)
 {
     struct request request;
 
@@ -156,7 +156,7 @@ static void a_partition_without_its_log_is_one_to_ask_for_again(void **state)
     assert_int_equal(fetch(&request, 6)->error_code, KAFKA_KAFKA_STORAGE_ERROR);
 }
 
-static void who_knows_another_leader_is_told_ours(void **state)
+static void a_wrong_leader_epoch_gets_the_current_leader(void **state)
 {
     const struct metadata_leader_epoch raised = {topic_id, WHOLE, 5};
     const struct fetch_response_partition_data *data;
@@ -180,7 +180,7 @@ static void who_knows_another_leader_is_told_ours(void **state)
     assert_int_equal(data->current_leader.leader_id, -1);
 }
 
-static void who_has_records_of_another_history_learns_where_it_parted(void **state)
+static void a_diverged_client_gets_the_diverging_epoch(void **state)
 {
     const struct fetch_response_partition_data *data;
     struct request request;
@@ -203,7 +203,7 @@ static void who_has_records_of_another_history_learns_where_it_parted(void **sta
     assert_int_equal(data->high_watermark, 6);
 }
 
-/* Until the request is parked at the partition, or has left it. */
+/* Waits until this many requests are parked at the partition. */
 static void wait_for_waiters(unsigned count)
 {
     for (int ms = 0; atomic_load(&whole->waiter_count) != count; ms++) {
@@ -212,7 +212,7 @@ static void wait_for_waiters(unsigned count)
     }
 }
 
-static void one_that_waits_is_answered_by_an_append(void **state)
+static void an_append_completes_a_waiting_fetch(void **state)
 {
     const struct fetch_response_partition_data *data;
     struct request request;
@@ -234,7 +234,7 @@ static void one_that_waits_is_answered_by_an_append(void **state)
     }
 }
 
-static void one_whose_client_has_gone_leaves_nothing_behind(void **state)
+static void a_disconnect_cancels_a_waiting_fetch(void **state)
 {
     struct request request;
 
@@ -257,11 +257,9 @@ static void one_whose_client_has_gone_leaves_nothing_behind(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(a_partition_without_its_log_is_one_to_ask_for_again),
-        TEST(who_knows_another_leader_is_told_ours),
-        TEST(who_has_records_of_another_history_learns_where_it_parted),
-        TEST(one_that_waits_is_answered_by_an_append),
-        TEST(one_whose_client_has_gone_leaves_nothing_behind),
+        TEST(an_offline_partition_gets_a_retriable_error), TEST(a_wrong_leader_epoch_gets_the_current_leader),
+        TEST(a_diverged_client_gets_the_diverging_epoch),  TEST(an_append_completes_a_waiting_fetch),
+        TEST(a_disconnect_cancels_a_waiting_fetch),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

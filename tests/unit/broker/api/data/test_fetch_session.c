@@ -1,6 +1,7 @@
-/* What a consumer says once, and the broker remembers.
+/* Incremental fetch sessions.
  *
- * Partitions are written as a letter for the topic, a digit and the offset wanted: "a0@5 b1@0". */
+ * A partition is written as a letter for the topic, a digit for the index, and the fetch offset: "a0@5
+ * b1@0". */
 #include "broker/api/data/fetch_session.h"
 #include "protocol/error_codes.h"
 #include "tests/support/manual_clock.h"
@@ -18,13 +19,13 @@
 
 #define SLOTS     2
 #define WANTS_MAX 10
-#define IDLE_MS   120000 /* after so long a session may have to go */
+#define IDLE_MS   120000 /* after this time a session may be evicted */
 #define BY_NAME   12     /* versions of Fetch */
 #define BY_ID     13
 #define BY_BROKER 18
 #define FOLLOWED  3 /* partitions that a replica follows */
 
-/* A consumer keeps these as the answers say. */
+/* The client's side of a session, updated from the responses. */
 struct client {
     int16_t version;
     bool is_replica;
@@ -85,7 +86,7 @@ static struct fetch_request_topic *topics_of(const char *wants, int16_t version,
     return topics;
 }
 
-/* `forgotten`: NULL for none; the offsets mean nothing. */
+/* `forgotten` lists the partitions to remove, or is NULL; its offsets are ignored. */
 static struct fetch_context begin(const struct client *client, const char *wants, const char *forgotten)
 {
     struct fetch_request request;
@@ -120,7 +121,7 @@ static char letter_of(const struct fetch_want *want)
     return want->topic.length > 0 ? want->topic.at[0] : (char)want->topic_id.bytes[0];
 }
 
-/* The partitions in the answer, in their order, or the error.  The client keeps the session. */
+/* Returns the response's partitions in order, or its error, and updates the client's session. */
 static const char *end(struct client *client, struct fetch_context *context)
 {
     struct fetch_answer answers[WANTS_MAX] = {0};
@@ -160,9 +161,9 @@ static const char *fetch(struct client *client, const char *wants, const char *f
     return end(client, &context);
 }
 
-/* ---- */
+/* ---- the tests ---- */
 
-static void only_what_has_changed_is_said(void **state)
+static void responses_carry_only_changes(void **state)
 {
     static const int16_t versions[] = {BY_NAME, BY_ID};
 
@@ -198,7 +199,7 @@ static void partitions_take_turns_at_being_first(void **state)
     assert_string_equal(fetch(&client, "", NULL), "a2 a0");
 }
 
-static void who_is_out_of_step_is_told(void **state)
+static void session_mismatches_get_errors(void **state)
 {
     struct client client = {.version = BY_NAME};
     struct client other;
@@ -214,10 +215,10 @@ static void who_is_out_of_step_is_told(void **state)
     other = client;
     other.version = BY_ID;
     assert_string_equal(fetch(&other, "", NULL), "error 106");
-    assert_string_equal(fetch(&client, "", NULL), ""); /* which has not harmed the session */
+    assert_string_equal(fetch(&client, "", NULL), ""); /* the errors have not harmed the session */
 }
 
-static void a_session_may_go_or_move_on_while_a_fetch_waits(void **state)
+static void a_session_may_close_or_advance_while_a_fetch_waits(void **state)
 {
     struct client client = {.version = BY_NAME};
     struct fetch_context waiting;
@@ -246,7 +247,7 @@ static void a_session_ends_when_its_client_wants_it(void **state)
     (void)state;
     fetch(&client, "a0@0", NULL);
     before = client;
-    client.epoch = -1; /* close it, and serve this without one */
+    client.epoch = -1; /* close it, and fetch without a session */
     assert_string_equal(fetch(&client, "b0@0", NULL), "b0");
     assert_int_equal(client.session_id, 0);
     assert_string_equal(fetch(&before, "", NULL), "error 70");
@@ -254,7 +255,7 @@ static void a_session_ends_when_its_client_wants_it(void **state)
     client.epoch = 0;
     fetch(&client, "a0@0", NULL);
     before = client;
-    client.epoch = 0; /* a new one instead */
+    client.epoch = 0; /* replace it with a new session */
     assert_string_equal(fetch(&client, "b0@0", NULL), "b0");
     assert_int_not_equal(client.session_id, 0);
     assert_string_equal(fetch(&before, "", NULL), "error 70");
@@ -265,7 +266,7 @@ static void a_session_ends_when_its_client_wants_it(void **state)
     assert_string_equal(fetch(&before, "", NULL), "error 70");
 }
 
-static void a_full_cache_gives_up_only_what_was_idle_for_long(void **state)
+static void a_full_cache_evicts_only_long_idle_sessions(void **state)
 {
     struct client clients[SLOTS + 1];
     struct client *last = &clients[SLOTS];
@@ -275,7 +276,7 @@ static void a_full_cache_gives_up_only_what_was_idle_for_long(void **state)
         clients[i] = (struct client){.version = BY_NAME};
         assert_string_equal(fetch(&clients[i], "a0@0", NULL), "a0");
     }
-    assert_int_equal(last->session_id, 0); /* served without one */
+    assert_int_equal(last->session_id, 0); /* served without a session */
     manual_clock_advance_ms(&now, IDLE_MS - 1);
     assert_string_equal(fetch(last, "a0@0", NULL), "a0");
     assert_int_equal(last->session_id, 0);
@@ -329,7 +330,8 @@ static const char *looked_at(const struct fetch_want *wants, unsigned count)
     return picture;
 }
 
-/* What a replica's next fetch looks at, while it waits too, and what it is told. */
+/* Runs a follower's fetch. Returns the response's partitions, and reports which partitions the fetch
+ * checked, including while it waited. */
 static const char *follow(struct client *replica, const char *wants, const char *ret_looked_at[1])
 {
     struct fetch_context context = begin(replica, wants, NULL);
@@ -341,7 +343,7 @@ static const char *follow(struct client *replica, const char *wants, const char 
     return picture;
 }
 
-static void replicas_look_only_at_what_has_changed(void **state)
+static void followers_check_only_changed_partitions(void **state)
 {
     static const struct uuid topic_id = {.bytes = {'a'}};
     struct client replica = {.version = BY_BROKER, .is_replica = true};
@@ -355,19 +357,20 @@ static void replicas_look_only_at_what_has_changed(void **state)
         followed[i] = partition_new(NULL, STR_LITERAL("a"), &topic_id, i, NULL);
     assert_string_equal(follow(&replica, "a0@0 a1@0 a2@0", &looked), "a0 a1 a2");
     assert_string_equal(follow(&replica, "", &looked), "");
-    assert_string_equal(looked, "a0 a1 a2"); /* something may have come before they were watched */
+    assert_string_equal(looked, "a0 a1 a2"); /* records may have arrived before the watch began */
     assert_string_equal(follow(&replica, "", &looked), "");
     assert_string_equal(looked, "");
 
     ends['a'][1] = 4;
     partition_notify(followed[1]);
     assert_string_equal(follow(&replica, "", &looked), "a1");
-    assert_string_equal(follow(&replica, "a2@0", &looked), "a1"); /* the replica has not taken it */
+    /* the follower has not advanced its offset */
+    assert_string_equal(follow(&replica, "a2@0", &looked), "a1");
     assert_string_equal(looked, "a1 a2");
     assert_string_equal(follow(&replica, "a1@4", &looked), "");
     assert_string_equal(looked, "a1");
 
-    context = begin(&replica, "a0@0", NULL); /* and waits */
+    context = begin(&replica, "a0@0", NULL); /* this fetch waits */
     partition_notify(followed[0]);
     partition_notify(followed[2]);
     assert_int_equal(fetch_session_look_on(sessions, arena, &context, &wants, &count), PST_OK);
@@ -383,7 +386,7 @@ static void replicas_look_only_at_what_has_changed(void **state)
     }
 }
 
-static void a_replica_that_stays_away_is_forgotten(void **state)
+static void an_idle_follower_session_is_dropped(void **state)
 {
     struct client replica = {.version = BY_BROKER, .is_replica = true};
     struct client idle = {.version = BY_NAME};
@@ -408,16 +411,16 @@ static void a_replica_that_stays_away_is_forgotten(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(only_what_has_changed_is_said),
+        TEST(responses_carry_only_changes),
         TEST(partitions_take_turns_at_being_first),
-        TEST(who_is_out_of_step_is_told),
-        TEST(a_session_may_go_or_move_on_while_a_fetch_waits),
+        TEST(session_mismatches_get_errors),
+        TEST(a_session_may_close_or_advance_while_a_fetch_waits),
         TEST(a_session_ends_when_its_client_wants_it),
-        TEST(a_full_cache_gives_up_only_what_was_idle_for_long),
+        TEST(a_full_cache_evicts_only_long_idle_sessions),
         TEST(followers_evict_consumers_but_not_each_other),
         TEST(clients_from_before_sessions_get_none),
-        TEST(replicas_look_only_at_what_has_changed),
-        TEST(a_replica_that_stays_away_is_forgotten),
+        TEST(followers_check_only_changed_partitions),
+        TEST(an_idle_follower_session_is_dropped),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* How members of a classic group come together: JoinGroup and the rebalance. */
+/* JoinGroup and rebalances in classic groups. */
 #include "protocol/error_codes.h"
 #include "tests/support/group_members.h"
 
@@ -25,7 +25,7 @@ static void impossible_requests_are_refused(void **state)
                      KAFKA_INCONSISTENT_GROUP_PROTOCOL);
     assert_int_equal(join_error(join(&fixture, (struct joining){.type = ""})),
                      KAFKA_INCONSISTENT_GROUP_PROTOCOL);
-    assert_string_equal(group_state(&fixture, "g"), "Dead"); /* none of them left anything */
+    assert_string_equal(group_state(&fixture, "g"), "Dead"); /* no request has created the group */
 }
 
 static void a_new_member_gets_its_id_first_since_version_4(void **state)
@@ -77,7 +77,7 @@ static void the_first_rebalance_waits_while_members_arrive_up_to_the_rebalance_t
         assert_int_equal(joined(asked[i]).generation, 1);
 }
 
-static void the_first_rebalance_of_a_lonely_member_takes_the_initial_delay(void **state)
+static void the_first_rebalance_of_a_single_member_takes_the_initial_delay(void **state)
 {
     char id[96];
     struct asked *asked = join_with_id(&fixture, (struct joining){0}, id);
@@ -107,7 +107,7 @@ static void the_assignor_is_chosen_by_vote_among_those_all_members_offer(void **
                      KAFKA_INCONSISTENT_GROUP_PROTOCOL);
     group_fixture_wait(&fixture, 6000);
     response = asked[0]->response;
-    assert_true(str_equal_text(response->protocol_name, "b")); /* 2 against 2: the first member's order */
+    assert_true(str_equal_text(response->protocol_name, "b")); /* a tie: the first member's order decides */
     assert_true(str_equal_text(response->protocol_type, "consumer"));
     assert_int_equal(response->members_count, 4);
     for (int i = 0; i < 4; i++)
@@ -116,7 +116,7 @@ static void the_assignor_is_chosen_by_vote_among_those_all_members_offer(void **
         asked_free(asked[i]);
 }
 
-static void a_member_that_brings_nothing_new_stays_in_the_generation(void **state)
+static void an_unchanged_rejoin_stays_in_the_generation(void **state)
 {
     struct member members[2];
     struct asked *asked;
@@ -145,7 +145,7 @@ static void a_leader_that_joins_again_wants_a_new_assignment(void **state)
     assert_false(asked->sent);
     assert_int_equal(joined(join(&fixture, (struct joining){.member = members[1].id})).generation, 2);
     assert_int_equal(joined(asked).member_count, 2);
-    /* between the answer and the assignment, a lost answer is given again */
+    /* Until the assignment arrives, a repeated join gets the same response again. */
     assert_int_equal(joined(join(&fixture, (struct joining){.member = members[0].id})).member_count, 2);
 }
 
@@ -158,7 +158,7 @@ static void a_member_that_does_not_join_in_time_is_removed(void **state)
     stable_group(&fixture, members, 3);
     asked =
         join(&fixture, (struct joining){.member = members[2].id, .offers = "range=u", .rebalance_ms = 7000});
-    for (int i = 0; i < 59; i++) { /* they live, but do not join: the longest timeout of a member counts */
+    for (int i = 0; i < 59; i++) { /* they heartbeat but do not rejoin; the longest timeout applies */
         group_fixture_wait(&fixture, 1000);
         assert_int_equal(heartbeat(&fixture, "g", &members[0]), KAFKA_REBALANCE_IN_PROGRESS);
         assert_int_equal(heartbeat(&fixture, "g", &members[1]), KAFKA_REBALANCE_IN_PROGRESS);
@@ -166,11 +166,11 @@ static void a_member_that_does_not_join_in_time_is_removed(void **state)
     assert_false(asked->sent);
     group_fixture_wait(&fixture, 1000);
     members[2] = joined(asked);
-    assert_int_equal(members[2].member_count, 1); /* and leads */
+    assert_int_equal(members[2].member_count, 1); /* it is the leader */
     assert_int_equal(heartbeat(&fixture, "g", &members[0]), KAFKA_UNKNOWN_MEMBER_ID);
 }
 
-static void a_full_group_takes_nobody(void **state)
+static void a_full_classic_group_rejects_new_members(void **state)
 {
     struct member members[2];
     struct asked *asked[2];
@@ -181,7 +181,8 @@ static void a_full_group_takes_nobody(void **state)
     stable_group(&fixture, members, 2);
     assert_int_equal(join_error(join(&fixture, (struct joining){0})), KAFKA_GROUP_MAX_SIZE_REACHED);
     fixture.options.group_max_size = 3;
-    asked[0] = join_with_id(&fixture, (struct joining){0}, id); /* a third one, and the limit falls */
+    /* a third member, and then the limit is lowered */
+    asked[0] = join_with_id(&fixture, (struct joining){0}, id);
     fixture.options.group_max_size = 2;
     asked[1] = join(&fixture, (struct joining){.member = members[0].id});
     assert_int_equal(join_error(join(&fixture, (struct joining){.member = members[1].id})),
@@ -233,12 +234,12 @@ int main(void)
         TEST(a_new_member_gets_its_id_first_since_version_4),
         TEST(an_unused_member_id_becomes_invalid_after_the_session_timeout),
         TEST(the_first_rebalance_waits_while_members_arrive_up_to_the_rebalance_timeout),
-        TEST(the_first_rebalance_of_a_lonely_member_takes_the_initial_delay),
+        TEST(the_first_rebalance_of_a_single_member_takes_the_initial_delay),
         TEST(the_assignor_is_chosen_by_vote_among_those_all_members_offer),
-        TEST(a_member_that_brings_nothing_new_stays_in_the_generation),
+        TEST(an_unchanged_rejoin_stays_in_the_generation),
         TEST(a_leader_that_joins_again_wants_a_new_assignment),
         TEST(a_member_that_does_not_join_in_time_is_removed),
-        TEST(a_full_group_takes_nobody),
+        TEST(a_full_classic_group_rejects_new_members),
         TEST(a_join_sent_again_replaces_the_first),
         TEST(new_members_that_wait_too_long_are_told_to_try_again),
     };

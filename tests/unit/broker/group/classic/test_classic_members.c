@@ -1,4 +1,4 @@
-/* Members of a classic group at work: assignments, heartbeats, commits, leaving, coming back. */
+/* Members of a classic group: assignments, heartbeats, commits, leaving and returning. */
 #include "broker/group/classic/classic.h"
 #include "broker/group/core/offset_requests.h"
 #include "broker/group/group_requests.h"
@@ -36,7 +36,7 @@ static void followers_wait_for_the_leaders_assignment(void **state)
     assert_false(waiting->sent);
     snprintf(assignments, sizeof assignments, "%s=mine nobody=lost", members[0].id);
     assert_string_equal(synced(sync_group(&fixture, "g", &members[0], assignments)), "mine");
-    assert_string_equal(synced(waiting), ""); /* the leader forgot it */
+    assert_string_equal(synced(waiting), ""); /* the leader left it out */
     assert_string_equal(group_state(&fixture, "g"), "Stable");
     assert_string_equal(synced(sync_group(&fixture, "g", &members[0], "x=y")),
                         "mine"); /* too late to change */
@@ -60,7 +60,7 @@ static void a_sync_must_fit_the_group(void **state)
     assert_int_equal(sync_error(sync_group(&fixture, "", &members[0], NULL)), KAFKA_INVALID_GROUP_ID);
     request.member_id = str_of(members[1].id);
     assert_int_equal(sync_error(ask(&fixture, group_sync, &request, 5, &sync_group_response_schema)),
-                     KAFKA_INCONSISTENT_GROUP_PROTOCOL); /* it must say what it thinks */
+                     KAFKA_INCONSISTENT_GROUP_PROTOCOL); /* it must name the protocol */
     request.protocol_name = STR_LITERAL("range");
     request.protocol_type = STR_LITERAL("connect");
     assert_int_equal(sync_error(ask(&fixture, group_sync, &request, 5, &sync_group_response_schema)),
@@ -96,7 +96,7 @@ static void a_member_that_never_syncs_is_removed_after_the_rebalance_timeout(voi
     assert_int_equal(heartbeat(&fixture, "g", &members[1]), KAFKA_UNKNOWN_MEMBER_ID);
 }
 
-static void a_join_while_the_leader_assigns_sends_everybody_back(void **state)
+static void a_join_while_the_leader_assigns_restarts_the_rebalance(void **state)
 {
     struct member members[2];
     struct asked *asked;
@@ -138,7 +138,7 @@ static void an_assignment_too_large_to_store_is_refused_and_the_group_goes_on(vo
     assert_string_equal(synced(sync_group(&fixture, "g", &members[0], NULL)), "");
 }
 
-static void an_assignment_that_cannot_be_written_is_told_to_nobody(void **state)
+static void an_assignment_that_cannot_be_written_is_not_sent(void **state)
 {
     struct member members[2];
     struct member before[2];
@@ -155,7 +155,7 @@ static void an_assignment_that_cannot_be_written_is_told_to_nobody(void **state)
     fixture.write_error = KAFKA_NOT_COORDINATOR;
     assert_int_equal(sync_error(sync_group(&fixture, "g", &members[0], NULL)), KAFKA_NOT_COORDINATOR);
     assert_int_equal(sync_error(waiting), KAFKA_NOT_COORDINATOR);
-    fixture.write_error = KAFKA_NONE; /* the log says: generation 1, with its assignment */
+    fixture.write_error = KAFKA_NONE; /* the log still has generation 1 and its assignment */
     assert_int_equal(heartbeat(&fixture, "g", &members[0]), KAFKA_ILLEGAL_GENERATION);
     assert_string_equal(synced(sync_group(&fixture, "g", &before[1], NULL)), "1");
 }
@@ -205,12 +205,12 @@ static void a_restarted_coordinator_knows_members_generation_and_assignment(void
         assert_int_equal(heartbeat(&fixture, "g", &members[i]), KAFKA_NONE);
         assert_int_equal(atoi(synced(sync_group(&fixture, "g", &members[i], NULL))), i);
     }
-    group_fixture_wait(&fixture, 70000); /* nobody comes back */
+    group_fixture_wait(&fixture, 70000); /* no member returns */
     assert_string_equal(group_state(&fixture, "g"), "Empty");
     group_fixture_restart(&fixture);
     assert_string_equal(group_state(&fixture, "g"), "Empty");
     stable_group(&fixture, members, 1);
-    assert_in_range(members[0].generation, 3, 5); /* never one that was there before */
+    assert_in_range(members[0].generation, 3, 5); /* a generation is never reused */
 }
 
 /* ---- commits of members ---- */
@@ -250,14 +250,14 @@ static void only_members_of_this_generation_commit(void **state)
     assert_int_equal(commit("", NULL, -1), KAFKA_UNKNOWN_MEMBER_ID);
     assert_int_equal(commit(members[0].id, "i", 1), KAFKA_UNKNOWN_MEMBER_ID);
     asked = join(&fixture, (struct joining){.member = members[0].id});
-    assert_int_equal(commit(members[1].id, NULL, 1), KAFKA_NONE); /* what it still has to commit */
+    assert_int_equal(commit(members[1].id, NULL, 1), KAFKA_NONE); /* its last commit before it rejoins */
     members[1] = joined(join(&fixture, (struct joining){.member = members[1].id}));
     members[0] = joined(asked);
     assert_int_equal(commit(members[1].id, NULL, 2), KAFKA_REBALANCE_IN_PROGRESS);
     assert_int_equal(commit(members[1].id, NULL, 1), KAFKA_ILLEGAL_GENERATION);
 }
 
-static void a_commit_is_a_sign_of_life(void **state)
+static void a_commit_counts_as_a_heartbeat(void **state)
 {
     struct member members[1];
 
@@ -286,7 +286,7 @@ static void static_members(struct member members[2])
     assert_string_equal(synced(sync_group(&fixture, "g", &members[1], NULL)), "2");
 }
 
-static void a_static_member_comes_back_to_its_place(void **state)
+static void a_returning_static_member_keeps_its_assignment(void **state)
 {
     struct member members[2];
     struct member back;
@@ -321,7 +321,7 @@ static void a_static_leader_that_comes_back_need_not_assign(void **state)
     assert_string_equal(back.leader, back.id);
     assert_int_equal(back.member_count, 2);
     members[0] = joined(join(&fixture, (struct joining){.instance = "one", .version = 8}));
-    assert_string_equal(members[0].leader, back.id); /* an old client must not think it leads */
+    assert_string_equal(members[0].leader, back.id); /* an older client must not see itself as the leader */
     assert_int_equal(members[0].member_count, 0);
     assert_string_equal(synced(sync_group(&fixture, "g", &members[0], NULL)), "1");
 }
@@ -389,7 +389,7 @@ static void a_static_member_may_miss_a_rebalance(void **state)
 
 /* ---- leaving ---- */
 
-static void a_member_that_leaves_is_missed_at_once(void **state)
+static void a_member_that_leaves_starts_a_rebalance_at_once(void **state)
 {
     struct member members[2];
 
@@ -404,7 +404,7 @@ static void a_member_that_leaves_is_missed_at_once(void **state)
     assert_string_equal(group_state(&fixture, "g"), "Empty");
 }
 
-static void the_last_one_missing_completes_a_rebalance_by_leaving(void **state)
+static void a_rebalance_completes_when_the_last_missing_member_leaves(void **state)
 {
     struct member members[2];
     struct asked *asked;
@@ -451,7 +451,8 @@ static void without_enough_replicas_an_assignment_is_not_given_out(void **state)
     stable_group(&fixture, members, 2);
     fixture.lacks_replicas = true;
     assert_int_equal(heartbeat(&fixture, "g", &members[0]), KAFKA_NONE);
-    asked = join(&fixture, (struct joining){.member = members[0].id}); /* the leader: a rebalance */
+    /* the leader's join starts a rebalance */
+    asked = join(&fixture, (struct joining){.member = members[0].id});
     members[1] = joined(join(&fixture, (struct joining){.member = members[1].id}));
     members[0] = joined(asked);
     asked = sync_group(&fixture, "g", &members[1], NULL);
@@ -470,21 +471,21 @@ int main(void)
         TEST(without_enough_replicas_an_assignment_is_not_given_out),
         TEST(a_sync_must_fit_the_group),
         TEST(a_member_that_never_syncs_is_removed_after_the_rebalance_timeout),
-        TEST(a_join_while_the_leader_assigns_sends_everybody_back),
+        TEST(a_join_while_the_leader_assigns_restarts_the_rebalance),
         TEST(an_assignment_too_large_to_store_is_refused_and_the_group_goes_on),
-        TEST(an_assignment_that_cannot_be_written_is_told_to_nobody),
+        TEST(an_assignment_that_cannot_be_written_is_not_sent),
         TEST(a_silent_member_is_removed_after_its_session_timeout),
         TEST(heartbeats_must_fit_the_group),
         TEST(a_restarted_coordinator_knows_members_generation_and_assignment),
         TEST(only_members_of_this_generation_commit),
-        TEST(a_commit_is_a_sign_of_life),
-        TEST(a_static_member_comes_back_to_its_place),
+        TEST(a_commit_counts_as_a_heartbeat),
+        TEST(a_returning_static_member_keeps_its_assignment),
         TEST(a_static_leader_that_comes_back_need_not_assign),
         TEST(a_static_member_that_changes_the_assignor_causes_a_rebalance),
         TEST(a_static_member_back_while_the_leader_assigns_causes_a_rebalance),
         TEST(a_static_member_may_miss_a_rebalance),
-        TEST(a_member_that_leaves_is_missed_at_once),
-        TEST(the_last_one_missing_completes_a_rebalance_by_leaving),
+        TEST(a_member_that_leaves_starts_a_rebalance_at_once),
+        TEST(a_rebalance_completes_when_the_last_missing_member_leaves),
         TEST(an_administrator_removes_static_members_by_instance),
     };
 

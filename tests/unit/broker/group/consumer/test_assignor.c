@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-/* A group in numbers: topic t has the id t, member m the id "m<m>"; subscriptions are bit masks. */
+/* A test group: topic t has the id t, member m has the id "m<m>", and subscriptions are bit masks. */
 #define TOPICS_MAX  8
 #define MEMBERS_MAX 64
 
@@ -53,7 +53,7 @@ static void assign(struct party *party, const struct assignor *assignor)
     assert_int_equal(assignor->assign(&group), PST_OK);
 }
 
-/* The last result becomes what members have (the assignor may have put them in another order). */
+/* Makes the last result the members' current assignment. The assignor may have reordered the members. */
 static void settle(struct party *party)
 {
     for (uint32_t m = 0; m < party->member_count; m++)
@@ -72,7 +72,7 @@ static const struct partition_set *result_of(const struct party *party, const ch
     return NULL;
 }
 
-/* "0:0-2 1:0" for partitions 0, 1, 2 of topic 0 and 0 of topic 1 */
+/* "0:0-2 1:0" stands for partitions 0, 1 and 2 of topic 0, and partition 0 of topic 1. */
 static void assert_result(const struct party *party, const char *name, const char *expected)
 {
     const struct partition_set *set = result_of(party, name);
@@ -95,7 +95,7 @@ static void assert_result(const struct party *party, const char *name, const cha
     assert_string_equal(text, expected);
 }
 
-/* Every partition belongs to exactly one member, which subscribes to its topic (when anybody does). */
+/* Every partition of a subscribed topic belongs to exactly one member, which subscribes to that topic. */
 static void assert_complete(const struct party *party)
 {
     for (uint32_t t = 0; t < party->topic_count; t++)
@@ -150,7 +150,7 @@ static int teardown(void **state)
     return 0;
 }
 
-static void range_gives_runs_and_the_first_members_one_more(void **state)
+static void range_gives_contiguous_ranges_and_the_first_members_one_more(void **state)
 {
     struct party *party = *state;
 
@@ -211,11 +211,11 @@ static void uniform_moves_only_what_a_new_member_needs(void **state)
     assign(party, &assignor_uniform);
     assert_complete(party);
     assert_int_equal(spread(party), 0);
-    for (uint32_t m = 0; m < 2; m++) /* 9 = 5 + 4 became 3 + 3 + 3: a and b only gave */
+    for (uint32_t m = 0; m < 2; m++) /* 5 + 4 became 3 + 3 + 3: a and b only lost partitions */
         assert_true(partition_set_within(&party->members[m].result, party->members[m].current));
 }
 
-static void uniform_leaves_survivors_what_they_had(void **state)
+static void uniform_keeps_the_partitions_of_remaining_members(void **state)
 {
     struct party *party = *state;
 
@@ -225,7 +225,7 @@ static void uniform_leaves_survivors_what_they_had(void **state)
     add_member(party, "c", NULL, 1);
     assign(party, &assignor_uniform);
     settle(party);
-    party->member_count = 2; /* the last in the row is gone */
+    party->member_count = 2; /* the last member has left */
     assign(party, &assignor_uniform);
     assert_complete(party);
     assert_int_equal(spread(party), 0);
@@ -243,7 +243,7 @@ static void uniform_forgets_topics_and_partitions_that_are_gone(void **state)
     add_member(party, "b", NULL, 3);
     assign(party, &assignor_uniform);
     settle(party);
-    party->topics[0].id.bytes[0] = 1; /* deleted and created again; sorts after the other now */
+    party->topics[0].id.bytes[0] = 1; /* re-created, so it now sorts after the other topic */
     party->topics[2] = party->topics[0];
     party->topics[0] = party->topics[1];
     party->topics[1] = party->topics[2];
@@ -286,7 +286,7 @@ static void uniform_takes_back_from_a_member_that_has_too_much(void **state)
     assert_true(spread(party) <= 1);
 }
 
-static void any_group_gets_everything_once_whoever_comes_and_goes(void **state)
+static void every_partition_has_one_owner_as_members_come_and_go(void **state)
 {
     struct party *party = *state;
     unsigned seed = 848;
@@ -309,7 +309,7 @@ static void any_group_gets_everything_once_whoever_comes_and_goes(void **state)
         assert_complete(party);
         if (equal && assignor == &assignor_uniform)
             assert_true(spread(party) <= 1);
-        settle(party); /* the next round's members start with what these had */
+        settle(party); /* the next round starts from this assignment */
     }
 }
 
@@ -341,15 +341,15 @@ static void names_are_kafkas(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(range_gives_runs_and_the_first_members_one_more),
+        TEST(range_gives_contiguous_ranges_and_the_first_members_one_more),
         TEST(range_orders_static_members_first_by_instance),
         TEST(range_shares_each_topic_among_its_subscribers_only),
         TEST(uniform_moves_only_what_a_new_member_needs),
-        TEST(uniform_leaves_survivors_what_they_had),
+        TEST(uniform_keeps_the_partitions_of_remaining_members),
         TEST(uniform_forgets_topics_and_partitions_that_are_gone),
         TEST(uniform_balances_different_subscriptions),
         TEST(uniform_takes_back_from_a_member_that_has_too_much),
-        TEST(any_group_gets_everything_once_whoever_comes_and_goes),
+        TEST(every_partition_has_one_owner_as_members_come_and_go),
         TEST(a_group_without_topics_or_members_is_fine),
         TEST(names_are_kafkas),
     };

@@ -1,4 +1,4 @@
-/* Groups in which some members speak the classic protocol and some the consumer protocol. */
+/* Groups with members of both the classic and the consumer protocol. */
 #include "broker/group/consumer/consumer.h"
 #include "broker/group/consumer/consumer_protocol.h"
 #include "broker/group/group_requests.h"
@@ -53,7 +53,7 @@ static const char *group_state(void)
     return group->protocol->state(group);
 }
 
-/* ---- a classic consumer, as clients write it ---- */
+/* ---- a classic consumer, with real subscription bytes ---- */
 
 struct classic {
     char id[96];
@@ -112,7 +112,7 @@ static int16_t end_join(struct classic *classic)
     const struct join_group_response *response;
     int16_t error;
 
-    group_fixture_wait(&fixture, 0); /* the first rebalance has a timer, if one of 0 ms */
+    group_fixture_wait(&fixture, 0); /* the initial rebalance uses a timer even with a delay of 0 ms */
     assert_true(classic->joining->sent);
     response = classic->joining->response;
     error = classic->joining->error;
@@ -137,7 +137,7 @@ static int16_t join(struct classic *classic)
     return end_join(classic);
 }
 
-/* `given`: what it assigns itself, as a leader; NULL: nothing. */
+/* `given` is the assignment that it makes for itself as the leader, or NULL. */
 static int16_t sync_group(struct classic *classic, const struct partition_set *given)
 {
     struct arena *arena = arena_new(1u << 20);
@@ -199,7 +199,7 @@ static int16_t leave(const char *id, const char *instance)
     return error;
 }
 
-/* A stable classic group of one, which has everything. */
+/* Creates a stable classic group whose only member owns all partitions. */
 static struct classic classic_group_of_one(const char *instance)
 {
     struct classic classic = {.instance = instance};
@@ -215,7 +215,7 @@ static struct classic classic_group_of_one(const char *instance)
     return classic;
 }
 
-/* Does what it is told until nobody wants it to join again. */
+/* Rejoins and syncs until the coordinator stops requesting it. */
 static void follow(struct classic *classic)
 {
     for (int i = 0; beat(classic) == KAFKA_REBALANCE_IN_PROGRESS; i++) {
@@ -232,7 +232,7 @@ static struct reader reader(const char *id)
 
 /* ---- tests ---- */
 
-static void a_classic_group_takes_in_a_modern_member_and_lets_it_go(void **state)
+static void a_classic_group_is_upgraded_and_downgraded(void **state)
 {
     struct classic old = classic_group_of_one(NULL);
     struct reader m = reader("m");
@@ -240,7 +240,7 @@ static void a_classic_group_takes_in_a_modern_member_and_lets_it_go(void **state
     (void)state;
     assert_int_equal(reader_beat(&m), KAFKA_NONE);
     assert_string_equal(group_type(), "consumer");
-    assert_int_equal(m.owned.count, 0); /* the classic member has everything still */
+    assert_int_equal(m.owned.count, 0); /* the classic member still owns everything */
     restart_with_topics(&fixture);
     for (int i = 0; i < 3; i++) {
         follow(&old);
@@ -255,7 +255,7 @@ static void a_classic_group_takes_in_a_modern_member_and_lets_it_go(void **state
     assert_int_equal(beat(&old), KAFKA_REBALANCE_IN_PROGRESS);
     restart_with_topics(&fixture);
     assert_string_equal(group_type(), "classic");
-    assert_int_equal(beat(&old), KAFKA_NONE); /* it has what it had */
+    assert_int_equal(beat(&old), KAFKA_NONE); /* its assignment is unchanged */
     assert_int_equal(leave(old.id, NULL), KAFKA_NONE);
     partition_set_free(&old.owned);
 }
@@ -326,7 +326,7 @@ static void an_instance_may_come_back_with_the_other_protocol(void **state)
 
     (void)state;
     m.instance = "i";
-    assert_int_equal(reader_beat(&m), KAFKA_NONE); /* upgraded: it has what its former self had */
+    assert_int_equal(reader_beat(&m), KAFKA_NONE); /* upgraded: it keeps the instance's partitions */
     assert_string_equal(group_type(), "consumer");
     assert_string_equal(reader_owns(&m), "foo:0-3");
     assert_int_equal(beat(&old), KAFKA_FENCED_INSTANCE_ID);
@@ -347,7 +347,7 @@ static void set_policy(const char *policy)
     fixture.options.group_consumer_migration_policy = str_dup(str_of(policy));
 }
 
-static void the_policy_decides_which_way_is_open(void **state)
+static void the_migration_policy_limits_conversions(void **state)
 {
     struct classic old = classic_group_of_one(NULL), other = {.id = ""};
     struct reader m = reader("m");
@@ -394,8 +394,8 @@ static void a_group_with_an_assignor_of_its_own_stays_classic(void **state)
     buf_free(&bytes);
 }
 
-/* Ranges follow the members' ids, and a classic member's id is the broker's: what a third member finds free
- * when it joins depends on it while somebody has yet to take what is its own. */
+/* Ranges follow the member ids, and the broker generates a classic member's id. So while a member has yet
+ * to take its target, that id determines which partitions a third member finds free. */
 static void what_a_new_member_finds_free_depends_on_its_id(void **state)
 {
     for (int i = 0; i < 4; i++) {
@@ -405,7 +405,7 @@ static void what_a_new_member_finds_free_depends_on_its_id(void **state)
 
         m.assignor = "range";
         assert_int_equal(reader_beat(&m), KAFKA_NONE);
-        follow(&old); /* has foo:2-3 and has let foo:0-1 go, which are m's */
+        follow(&old); /* owns foo:2-3 and has revoked foo:0-1, m's target */
         assert_int_equal(old.owned.count, 2);
         if (taken)
             assert_int_equal(reader_beat(&m), KAFKA_NONE);
@@ -422,7 +422,7 @@ static void what_a_new_member_finds_free_depends_on_its_id(void **state)
     }
 }
 
-/* ---- whatever comes between two steps changes no answer ---- */
+/* ---- events between two steps change no response ---- */
 
 struct story {
     struct buf text;
@@ -453,7 +453,7 @@ static void tell_turn(struct story *story, const char *who, struct classic *clas
     tell(story, "is", 0, classic->generation, classic->owned.count);
 }
 
-/* A classic group takes in a modern member and another classic one, and loses the modern one. */
+/* A classic group gains a consumer-protocol member and another classic member, then loses the former. */
 static void play(struct story *story)
 {
     struct classic one = classic_group_of_one(NULL), two = {.id = ""};
@@ -489,7 +489,7 @@ static void pass_time(void)
     group_fixture_wait(&fixture, 9000);
 }
 
-static void restarts_topics_and_time_change_no_answer(void **state)
+static void restarts_topics_and_time_change_no_response(void **state)
 {
     static void (*const events[])(void) = {restart, add_topic, pass_time};
     struct story plain = {.disturbed = 0};
@@ -515,14 +515,14 @@ static void restarts_topics_and_time_change_no_answer(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(a_classic_group_takes_in_a_modern_member_and_lets_it_go),
+        TEST(a_classic_group_is_upgraded_and_downgraded),
         TEST(members_waiting_for_a_rebalance_are_sent_to_the_new_group),
         TEST(a_classic_member_that_does_not_join_again_is_removed),
         TEST(a_classic_member_that_never_syncs_is_removed),
         TEST(an_instance_may_come_back_with_the_other_protocol),
-        TEST(the_policy_decides_which_way_is_open),
+        TEST(the_migration_policy_limits_conversions),
         TEST(what_a_new_member_finds_free_depends_on_its_id),
-        TEST(restarts_topics_and_time_change_no_answer),
+        TEST(restarts_topics_and_time_change_no_response),
         TEST(a_group_with_an_assignor_of_its_own_stays_classic),
     };
 

@@ -1,4 +1,4 @@
-/* The epochs and assignments expected here are what Apache Kafka 4.3.1 answers. */
+/* The expected epochs and assignments are the ones that Apache Kafka 4.3.1 returns. */
 #include "broker/group/consumer/consumer.h"
 #include "broker/group/core/offset_requests.h"
 #include "protocol/error_codes.h"
@@ -74,7 +74,7 @@ static void the_first_member_gets_everything_at_once(void **state)
     reader_free(&m);
 }
 
-static void a_partition_changes_hands_only_when_it_was_let_go(void **state)
+static void a_partition_moves_only_after_it_was_revoked(void **state)
 {
     struct reader a = reader("a"), b = reader("b");
 
@@ -85,7 +85,7 @@ static void a_partition_changes_hands_only_when_it_was_let_go(void **state)
     assert_int_equal(b.epoch, 3);
     assert_string_equal(reader_owns(&b), "");
     a.holds_on = true;
-    reader_beat(&a); /* is told to let foo:2 go, and goes on with it */
+    reader_beat(&a); /* is told to revoke foo:2, but keeps it */
     assert_true(a.told);
     assert_int_equal(a.epoch, 2);
     assert_state("Reconciling");
@@ -96,7 +96,7 @@ static void a_partition_changes_hands_only_when_it_was_let_go(void **state)
     reader_beat(&a);
     reader_forget(&a);
     a.epoch = 2;
-    reader_beat(&a); /* has let go of everything: more than it had to */
+    reader_beat(&a); /* has revoked everything, more than required */
     assert_int_equal(a.epoch, 3);
     reader_beat(&b);
     assert_string_equal(reader_owns(&b), "foo:2");
@@ -105,7 +105,7 @@ static void a_partition_changes_hands_only_when_it_was_let_go(void **state)
     reader_free(&b);
 }
 
-static void a_member_that_does_not_let_go_in_time_is_removed(void **state)
+static void a_member_that_does_not_revoke_in_time_is_removed(void **state)
 {
     struct reader a = reader("a"), b = reader("b");
 
@@ -162,7 +162,7 @@ static void without_enough_replicas_members_stay_as_they_are(void **state)
     fixture.lacks_replicas = true;
     assert_int_equal(reader_beat(&b), KAFKA_COORDINATOR_NOT_AVAILABLE);
     assert_int_equal(reader_beat(&a), KAFKA_NONE);
-    group_fixture_wait(&fixture, 60000); /* its session is over, but nobody could know */
+    group_fixture_wait(&fixture, 60000); /* its session has expired, but that cannot be written */
     assert_state("Stable");
     assert_int_equal(fixture.writes, writes);
     fixture.lacks_replicas = false;
@@ -192,8 +192,8 @@ static void members_that_come_together_are_assigned_once(void **state)
     }
 }
 
-/* Its targets fill several batches; a restart in between would not matter, and one after it finds them all.
- */
+/* The targets fill several batches. A restart in between would be harmless, and a restart afterwards finds
+ * them all. */
 static void a_large_group_is_assigned_and_survives(void **state)
 {
     enum { MEMBERS = 300 };
@@ -210,7 +210,7 @@ static void a_large_group_is_assigned_and_survives(void **state)
         readers[i] = reader(names[i]);
         readers[i].topics = "large";
         assert_int_equal(reader_beat(&readers[i]), KAFKA_NONE);
-        assert_int_equal(readers[i].owned.count, i == 0 ? 3000 : 0); /* in a batch larger than others */
+        assert_int_equal(readers[i].owned.count, i == 0 ? 3000 : 0); /* in an oversized batch */
     }
     group_fixture_wait(&fixture, 1000);
     readers_settle(readers, MEMBERS);
@@ -225,7 +225,7 @@ static void a_large_group_is_assigned_and_survives(void **state)
     free(readers);
 }
 
-/* The shard is as it was: a new one would have to be told the topics. */
+/* The shard must not be reloaded: a new one would not know the topics. */
 static void a_subscription_too_large_to_store_is_refused_and_other_groups_go_on(void **state)
 {
     struct reader other = reader("a"), large = reader("b");
@@ -269,7 +269,7 @@ static void a_pattern_may_match_more_topics_than_a_full_batch_has_room_for(void 
     reader_free(&m);
 }
 
-static void members_are_asked_for_more_than_one_heartbeat_in_a_session(void **state)
+static void the_heartbeat_interval_stays_below_the_session_timeout(void **state)
 {
     struct reader m = reader("a");
 
@@ -301,7 +301,7 @@ static void a_commit_is_not_stale_because_of_topics_that_are_gone(void **state)
     commit.generation_id_or_member_epoch = m.epoch;
     commit.topics = topics;
     commit.topics_count = 2;
-    assert_int_equal(reader_change(&m, "foo bar", NULL), KAFKA_NONE); /* one epoch on */
+    assert_int_equal(reader_change(&m, "foo bar", NULL), KAFKA_NONE); /* bumps the epoch */
     assert_true(m.epoch > commit.generation_id_or_member_epoch);
     asked = ask(&fixture, offset_commit, &commit, 9, &offset_commit_response_schema);
     response = asked->response;
@@ -312,7 +312,7 @@ static void a_commit_is_not_stale_because_of_topics_that_are_gone(void **state)
     reader_free(&m);
 }
 
-static void unsubscribing_lets_go_before_the_next_assignment(void **state)
+static void unsubscribing_revokes_before_the_next_assignment(void **state)
 {
     struct reader m = reader("a");
 
@@ -339,7 +339,7 @@ static void topics_that_change_are_assigned_again(void **state)
     m.topics = "foo later";
     reader_beat(&m);
     assert_string_equal(reader_owns(&m), ALL);
-    topic_set(&fixture, "other", 1); /* nobody's business */
+    topic_set(&fixture, "other", 1); /* no member subscribes to it */
     reader_beat(&m);
     assert_int_equal(m.epoch, 2);
     topic_set(&fixture, "foo", 5);
@@ -357,7 +357,7 @@ static void topics_that_change_are_assigned_again(void **state)
 
 /* ---- epochs ---- */
 
-static void a_lost_answer_does_not_cost_the_membership(void **state)
+static void a_lost_response_does_not_fence_the_member(void **state)
 {
     struct reader a = reader("a"), b = reader("b");
 
@@ -366,13 +366,13 @@ static void a_lost_answer_does_not_cost_the_membership(void **state)
     reader_beat(&a);
     reader_beat(&b);
     reader_beat(&a);
-    reader_beat(&a); /* epoch 3, and this answer is lost: */
+    reader_beat(&a); /* epoch 3, but this response is lost */
     assert_int_equal(a.epoch, 3);
     a.epoch = 2;
     assert_int_equal(reader_beat(&a), KAFKA_NONE);
     assert_int_equal(a.epoch, 3);
     a.epoch = 2;
-    a.owned.items[0].partition = 2; /* says it has what it was not given */
+    a.owned.items[0].partition = 2; /* claims a partition that it was not assigned */
     assert_int_equal(reader_beat(&a), KAFKA_FENCED_MEMBER_EPOCH);
     reader_free(&a);
     reader_free(&b);
@@ -434,13 +434,13 @@ static void commits_are_checked_by_epoch_and_partition(void **state)
     assert_int_equal(commit(-1, "", 0, 9), KAFKA_UNKNOWN_MEMBER_ID);
     reader_beat(&b);
     reader_beat(&a);
-    assert_int_equal(commit(2, "a", 2, 9), KAFKA_NONE); /* it still has what it shall let go */
+    assert_int_equal(commit(2, "a", 2, 9), KAFKA_NONE); /* it still owns the partition that it must revoke */
     reader_beat(&a);
     assert_int_equal(a.epoch, 3);
-    assert_int_equal(commit(2, "a", 1, 9), KAFKA_NONE); /* has had it since epoch 2 */
+    assert_int_equal(commit(2, "a", 1, 9), KAFKA_NONE); /* owned since epoch 2 */
     assert_int_equal(commit(2, "a", 2, 9), KAFKA_STALE_MEMBER_EPOCH);
     reader_beat(&b);
-    assert_int_equal(commit(2, "b", 2, 9), KAFKA_STALE_MEMBER_EPOCH); /* has it since epoch 3 */
+    assert_int_equal(commit(2, "b", 2, 9), KAFKA_STALE_MEMBER_EPOCH); /* owned since epoch 3 */
     reader_leave(&a, CONSUMER_EPOCH_LEFT);
     reader_leave(&b, CONSUMER_EPOCH_LEFT);
     assert_int_equal(commit(-1, "", 0, 9), KAFKA_NONE);
@@ -457,7 +457,7 @@ static void an_instance_that_comes_back_finds_its_partitions(void **state)
     assert_int_equal(reader_beat(&after), KAFKA_UNRELEASED_INSTANCE_ID);
     assert_int_equal(reader_leave(&before, CONSUMER_EPOCH_LEFT_STATIC), KAFKA_NONE);
     reader_beat(&other);
-    assert_string_equal(reader_owns(&other), ""); /* they wait for the instance */
+    assert_string_equal(reader_owns(&other), ""); /* they are reserved for the instance */
     assert_int_equal(reader_beat(&after), KAFKA_NONE);
     assert_int_equal(after.epoch, 3);
     before.epoch = 2;
@@ -469,7 +469,7 @@ static void an_instance_that_comes_back_finds_its_partitions(void **state)
     reader_free(&other);
 }
 
-static void an_instance_that_stays_away_loses_them(void **state)
+static void an_instance_that_stays_away_loses_its_partitions(void **state)
 {
     struct reader gone = static_reader("a"), other = reader("b");
 
@@ -504,7 +504,7 @@ static void a_pattern_brings_its_topics_with_the_next_heartbeat(void **state)
     topic_set(&fixture, "fool", 1);
     group_fixture_wait(&fixture, 5000);
     readers_settle(&m, 1);
-    assert_string_equal(reader_owns(&m), ALL); /* not more than every 10 seconds */
+    assert_string_equal(reader_owns(&m), ALL); /* patterns are matched at most every 10 seconds */
     group_fixture_wait(&fixture, 5001);
     reader_beat(&m);
     group_fixture_wait(&fixture, 0);
@@ -516,8 +516,9 @@ static void a_pattern_brings_its_topics_with_the_next_heartbeat(void **state)
     reader_free(&m);
 }
 
-/* The shard goes on meanwhile; the answer may find another shard, or no group. */
-static void a_pattern_that_takes_long_holds_up_nobody(void **state)
+/* The shard keeps working meanwhile. When the result arrives, the shard may have been reloaded or the
+ * group deleted. */
+static void a_slow_pattern_does_not_block_the_shard(void **state)
 {
     for (int turn = 0; turn < 3; turn++) {
         struct reader m = reader("a"), other = reader("b");
@@ -530,7 +531,7 @@ static void a_pattern_that_takes_long_holds_up_nobody(void **state)
         readers_settle(&other, 1);
         assert_string_equal(reader_owns(&other), "bar:0-1");
         group_fixture_wait(&fixture, 11000);
-        readers_settle(&m, 1); /* no second matching is begun */
+        readers_settle(&m, 1); /* no second matching starts */
         assert_string_equal(reader_owns(&m), "");
         if (turn == 1)
             restart_with_topics(&fixture);
@@ -552,7 +553,7 @@ static void a_pattern_that_takes_long_holds_up_nobody(void **state)
     }
 }
 
-static void a_pattern_that_is_none_changes_nothing(void **state)
+static void an_invalid_pattern_changes_nothing(void **state)
 {
     struct reader m = reader("a");
 
@@ -595,7 +596,7 @@ static void impossible_requests_are_refused(void **state)
     assert_int_equal(hashmap_count(group_table(fixture.shard)->groups), 0);
 }
 
-static void a_full_group_takes_nobody_more(void **state)
+static void a_full_consumer_group_rejects_new_members(void **state)
 {
     struct reader a = reader("a"), b = reader("b");
 
@@ -647,7 +648,7 @@ static void assert_restart_changes_nothing(void)
 {
     char *before, *after;
 
-    group_fixture_wait(&fixture, 0); /* patterns that were sent to be matched are back */
+    group_fixture_wait(&fixture, 0); /* lets pending pattern matching finish */
     before = group_picture(&fixture, "g");
     restart_with_topics(&fixture);
     after = group_picture(&fixture, "g");
@@ -689,8 +690,8 @@ static void a_log_that_kafka_wrote_is_read(void **state)
     assert_int_equal(assigned, 8);
 }
 
-/* No partition is worked on by two members, whatever they do and whenever the broker restarts. */
-static void assert_nobody_shares(const struct reader *members, size_t count)
+/* No two members own the same partition, whatever they do and whenever the broker restarts. */
+static void assert_no_shared_partition(const struct reader *members, size_t count)
 {
     for (size_t a = 0; a < count; a++)
         for (size_t b = a + 1; b < count; b++)
@@ -738,7 +739,7 @@ static void any_history_survives_restarts(void **state)
     fixture.options.group_consumer_session_timeout_ms = 100000000;
     for (int step = 0; step < 3000; step++) {
         act(&m[(unsigned)rand_r(&seed) % 6], (unsigned)rand_r(&seed));
-        assert_nobody_shares(m, 6);
+        assert_no_shared_partition(m, 6);
         if (rand_r(&seed) % 50 == 0)
             group_fixture_wait(&fixture, 11000);
         if (rand_r(&seed) % 300 == 0)
@@ -752,10 +753,10 @@ static void any_history_survives_restarts(void **state)
         assert_int_equal(reader_change(&m[i], "foo bar", ""), KAFKA_NONE);
     }
     readers_settle(m, 6);
-    assert_nobody_shares(m, 6);
+    assert_no_shared_partition(m, 6);
     for (size_t i = 0; i < 6; i++) {
         owned += m[i].owned.count;
-        assert_true(m[i].owned.count <= 2); /* one wants range, nobody anything else */
+        assert_true(m[i].owned.count <= 2); /* one member prefers range, and the others have no preference */
         reader_free(&m[i]);
     }
     assert_int_equal(owned, 5);
@@ -768,28 +769,28 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(the_first_member_gets_everything_at_once),
-        TEST(a_partition_changes_hands_only_when_it_was_let_go),
-        TEST(a_member_that_does_not_let_go_in_time_is_removed),
+        TEST(a_partition_moves_only_after_it_was_revoked),
+        TEST(a_member_that_does_not_revoke_in_time_is_removed),
         TEST(a_silent_member_is_removed_and_its_partitions_are_free),
         TEST(without_enough_replicas_members_stay_as_they_are),
         TEST(members_that_come_together_are_assigned_once),
         TEST(a_large_group_is_assigned_and_survives),
-        TEST(members_are_asked_for_more_than_one_heartbeat_in_a_session),
+        TEST(the_heartbeat_interval_stays_below_the_session_timeout),
         TEST(a_commit_is_not_stale_because_of_topics_that_are_gone),
         TEST(a_subscription_too_large_to_store_is_refused_and_other_groups_go_on),
         TEST(a_pattern_may_match_more_topics_than_a_full_batch_has_room_for),
-        TEST(unsubscribing_lets_go_before_the_next_assignment),
+        TEST(unsubscribing_revokes_before_the_next_assignment),
         TEST(topics_that_change_are_assigned_again),
-        TEST(a_lost_answer_does_not_cost_the_membership),
+        TEST(a_lost_response_does_not_fence_the_member),
         TEST(wrong_epochs_are_fenced),
         TEST(commits_are_checked_by_epoch_and_partition),
         TEST(an_instance_that_comes_back_finds_its_partitions),
-        TEST(an_instance_that_stays_away_loses_them),
+        TEST(an_instance_that_stays_away_loses_its_partitions),
         TEST(a_pattern_brings_its_topics_with_the_next_heartbeat),
-        TEST(a_pattern_that_takes_long_holds_up_nobody),
-        TEST(a_pattern_that_is_none_changes_nothing),
+        TEST(a_slow_pattern_does_not_block_the_shard),
+        TEST(an_invalid_pattern_changes_nothing),
         TEST(impossible_requests_are_refused),
-        TEST(a_full_group_takes_nobody_more),
+        TEST(a_full_consumer_group_rejects_new_members),
         TEST(a_group_has_its_own_timeouts),
         TEST(a_group_that_only_committed_becomes_one_with_members_and_keeps_its_offsets),
         TEST(a_log_that_kafka_wrote_is_read),

@@ -33,7 +33,7 @@ struct commit {
     uint32_t txn_guard;
 };
 
-/* The error of its one partition. */
+/* Returns the error of the commit's only partition. */
 static int16_t commit(struct group_fixture *fixture, struct commit want)
 {
     struct offset_commit_request_partition partition = {.partition_index = want.partition,
@@ -66,7 +66,7 @@ static int16_t commit(struct group_fixture *fixture, struct commit want)
 
 static bool fixture_is_strict; /* fetches require stable offsets */
 
-/* "offset/metadata", or "unstable", in a buffer that the next call overwrites. */
+/* Returns "offset/metadata" or "unstable", in a buffer that the next call overwrites. */
 static const char *committed(struct group_fixture *fixture, const char *group, const char *topic,
                              int32_t partition)
 {
@@ -94,7 +94,7 @@ static const char *committed(struct group_fixture *fixture, const char *group, c
 
 /* ---- tests ---- */
 
-static void what_is_committed_is_fetched_before_and_after_a_restart(void **state)
+static void committed_offsets_are_fetched_before_and_after_a_restart(void **state)
 {
     struct group_fixture fixture;
 
@@ -136,7 +136,7 @@ static void a_commit_that_cannot_be_written_never_happened(void **state)
     group_fixture_free(&fixture);
 }
 
-static void without_enough_replicas_commits_are_refused_and_nobody_waits(void **state)
+static void without_enough_replicas_commits_are_refused_at_once(void **state)
 {
     struct group_fixture fixture;
     struct commit want = {.group = "g", .topic = "t", .offset = 5, .generation = -1};
@@ -167,7 +167,7 @@ static void a_commit_that_comes_after_the_end_of_its_transaction_is_refused(void
 
     (void)state;
     group_fixture_init(&fixture);
-    fixture.txn_guard = 4; /* a marker has come */
+    fixture.txn_guard = 4; /* a marker has arrived */
     assert_int_equal(commit(&fixture, want), KAFKA_INVALID_TXN_STATE);
     assert_null(group_find(fixture.shard, STR_LITERAL("g")));
     want.txn_guard = 4;
@@ -197,7 +197,7 @@ static void a_refused_commit_leaves_no_group(void **state)
     group_fixture_free(&fixture);
 }
 
-static void groups_live_where_java_puts_them(void **state)
+static void groups_map_to_the_same_partitions_as_in_kafka(void **state)
 {
     static const struct {
         const char *text;
@@ -218,11 +218,11 @@ static void groups_live_where_java_puts_them(void **state)
         assert_int_equal(java_string_hash(str_of(cases[i].text)), cases[i].hash);
 }
 
-/* ---- transactions, as Kafka has written them ---- */
+/* ---- transactions, as Kafka writes them ---- */
 
 #define PRODUCER 77
 
-/* One record in a batch of the producer's, straight into the log. */
+/* Writes one record in a transactional batch directly to the log. */
 static void write_transactional(struct group_fixture *fixture, uint16_t attributes, struct str key,
                                 struct str value)
 {
@@ -325,8 +325,8 @@ static void a_deleted_topic_takes_the_offsets_of_open_transactions_with_it(void 
     group_fixture_free(&fixture);
 }
 
-/* The daemon died before it could write what follows from the deletion; the name is in use again. */
-static void offsets_are_not_those_of_a_new_topic_of_the_same_name(void **state)
+/* The broker crashed before it wrote the tombstones for the deleted topic, and the name is in use again. */
+static void a_recreated_topic_does_not_inherit_offsets(void **state)
 {
     struct group_fixture fixture;
 
@@ -357,7 +357,7 @@ static void offsets_are_not_those_of_a_new_topic_of_the_same_name(void **state)
     group_fixture_free(&fixture);
 }
 
-static void nor_are_those_of_a_transaction_that_was_open_then(void **state)
+static void a_recreated_topic_does_not_inherit_transactional_offsets(void **state)
 {
     struct txn_marker marker = {.producer_id = PRODUCER, .commit = true};
     struct group_fixture fixture;
@@ -404,18 +404,18 @@ static void a_deleted_group_takes_its_open_transactions_with_it(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_committed_is_fetched_before_and_after_a_restart),
+        cmocka_unit_test(committed_offsets_are_fetched_before_and_after_a_restart),
         cmocka_unit_test(a_commit_that_cannot_be_written_never_happened),
-        cmocka_unit_test(without_enough_replicas_commits_are_refused_and_nobody_waits),
+        cmocka_unit_test(without_enough_replicas_commits_are_refused_at_once),
         cmocka_unit_test(a_commit_that_comes_after_the_end_of_its_transaction_is_refused),
         cmocka_unit_test(a_refused_commit_leaves_no_group),
         cmocka_unit_test(offsets_of_a_transaction_count_when_it_is_committed),
         cmocka_unit_test(a_later_commit_outlives_the_end_of_a_transaction),
         cmocka_unit_test(a_deleted_group_takes_its_open_transactions_with_it),
         cmocka_unit_test(a_deleted_topic_takes_the_offsets_of_open_transactions_with_it),
-        cmocka_unit_test(offsets_are_not_those_of_a_new_topic_of_the_same_name),
-        cmocka_unit_test(nor_are_those_of_a_transaction_that_was_open_then),
-        cmocka_unit_test(groups_live_where_java_puts_them),
+        cmocka_unit_test(a_recreated_topic_does_not_inherit_offsets),
+        cmocka_unit_test(a_recreated_topic_does_not_inherit_transactional_offsets),
+        cmocka_unit_test(groups_map_to_the_same_partitions_as_in_kafka),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
