@@ -229,7 +229,7 @@ static enum frame_verdict refuse_version(const struct session *session, const st
             conn_peer(session->conn), audit_escape(header->client_id, &client_id), api_find(row->key)->name,
             header->api_version, oldest_served_version(row), row->version_max, repeated,
             header->api_version > row->version_max
-                ? "the client is too new: let it ask for the broker's versions, or configure an older one"
+                ? "the client is too new: enable its ApiVersions request, or configure it for an older Kafka"
                 : "the client is too old: upgrade it, or configure it for Kafka 0.11 or later");
     return FRAME_CLOSE;
 }
@@ -320,8 +320,8 @@ static enum frame_verdict on_frame(struct conn *conn, uint8_t *frame, size_t len
         return FRAME_WAIT;
     login = login_judge(session, header.api_key);
     if (login == LOGIN_CLOSE)
-        return refuse_frame(conn, session->open ? "the session has ended" : "not logged in", header.api_key,
-                            header.api_version);
+        return refuse_frame(conn, session->open ? "the SASL session has expired" : "not authenticated",
+                            header.api_key, header.api_version);
 
     call = call_new(session, row);
     if (call == NULL)
@@ -349,7 +349,7 @@ static enum frame_verdict on_frame(struct conn *conn, uint8_t *frame, size_t len
     else
         serve_call(call);
     if (login == LOGIN_OUT_OF_TURN)
-        login_refuse(session, STR_LITERAL("a request in the middle of a login"));
+        login_refuse(session, STR_LITERAL("unexpected request during SASL authentication"));
     return FRAME_TAKEN;
 }
 

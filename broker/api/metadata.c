@@ -299,7 +299,7 @@ static void respond_metadata(struct call *call, const int16_t *errors)
     return;
 
 fail:
-    call_fail(call, "a metadata answer needs more memory than a request may take");
+    call_fail(call, "the Metadata response exceeds the memory limit for one request");
 }
 
 /* The topics that a request auto-creates. The principal needs CREATE on the cluster or on each topic. */

@@ -239,7 +239,7 @@ enum frame_verdict login_take_token(struct session *session, struct str token)
     struct buf answer;
 
     if (session->login->state == LOGIN_AT_FOREIGN_TOKENS) {
-        login_refuse(session, STR_LITERAL("a session cannot go on by another mechanism"));
+        login_refuse(session, STR_LITERAL("the SASL mechanism cannot change during re-authentication"));
         return FRAME_TAKEN;
     }
     buf_init(&answer, ANSWER_BYTES_MAX);
@@ -308,7 +308,7 @@ void api_handle_sasl_handshake(struct call *call)
     response.error_code = mechanism == NULL ? KAFKA_UNSUPPORTED_SASL_MECHANISM : KAFKA_NONE;
     call_respond(call, &response);
     if (mechanism == NULL)
-        login_refuse(session, STR_LITERAL("the client wants a mechanism that is not enabled"));
+        login_refuse(session, STR_LITERAL("the client's SASL mechanism is not in sasl.enabled.mechanisms"));
 }
 
 void api_handle_sasl_authenticate(struct call *call)

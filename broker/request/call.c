@@ -204,7 +204,7 @@ static void call_finish(struct call *call)
         if (call->slot != NULL)
             conn_slot_skip(call->slot);
         call_discard(call);
-        conn_close(conn, "the request could not be answered");
+        conn_close(conn, "no response could be built for the request");
         return;
     }
     if (call->slot != NULL)

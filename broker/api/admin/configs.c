@@ -265,7 +265,7 @@ static void leave_out(const describe_resource *resource, describe_result *result
     result->resource_name = resource->resource_name;
     result->error_code = KAFKA_UNKNOWN_SERVER_ERROR;
     result->error_message =
-        STR_LITERAL("The answer needs too much memory: ask for fewer resources at a time");
+        STR_LITERAL("The response needs too much memory: describe fewer resources per request");
 }
 
 /* Version 0 has an is_default flag instead of a source. Its clients treat every topic setting without the

@@ -40,7 +40,7 @@ static void elect(struct call *call, const struct metadata_image *image, struct 
     } else { /* a replica that could be the leader would already be the leader */
         ret->error_code = request->election_type == ELECT_PREFERRED ? KAFKA_PREFERRED_LEADER_NOT_AVAILABLE
                                                                     : KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE;
-        ret->error_message = STR_LITERAL("No replica is there to lead.");
+        ret->error_message = STR_LITERAL("No replica is available to become the leader.");
     }
 }
 

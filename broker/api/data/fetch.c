@@ -504,7 +504,7 @@ fail:
     for (unsigned i = 0; i < slice_count; i++)
         slices[i].release(slices[i].owner);
     partition_reader_release(&fetch->reader);
-    call_fail(call, "a fetch needs more memory than a request may take");
+    call_fail(call, "the Fetch exceeds the memory limit for one request");
 }
 
 /* Called when the connection has closed. */
@@ -620,7 +620,7 @@ void api_handle_fetch(struct call *call)
                                              &fetch->context) != PST_OK) {
         if (fetch != NULL)
             watch_unref(fetch->context.watch);
-        call_fail(call, "a fetch needs more memory than a request may take");
+        call_fail(call, "the Fetch exceeds the memory limit for one request");
         return;
     }
     if (fetch->context.error != KAFKA_NONE) {
@@ -646,7 +646,7 @@ void api_handle_fetch(struct call *call)
     prepare_reader(fetch, request);
     if (!add_fetch_parts(fetch, fetch->context.wants, fetch->context.want_count)) {
         partition_reader_release(&fetch->reader);
-        call_fail(call, "a fetch needs more memory than a request may take");
+        call_fail(call, "the Fetch exceeds the memory limit for one request");
         return;
     }
     call->state = fetch;

@@ -317,7 +317,7 @@ static void finish_produce(struct call *call)
     } else if (produce->failed || !call->faultless) {
         request_errors_note(API_PRODUCE, &produce_response_schema, call->version, &produce->response);
         call_fail(call,
-                  "a produce request without acknowledgement failed; closing tells the client to refresh");
+                  "a Produce request with acks=0 failed; closing makes the client refresh its metadata");
     } else {
         call_end_silently(call);
     }

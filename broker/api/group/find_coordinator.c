@@ -50,7 +50,7 @@ static const struct metadata_endpoint *find_endpoint(const struct call *call,
     if (broker == NULL || broker->fenced)
         *ret_text = STR_LITERAL("The coordinator's partition has no leader at the moment.");
     else if ((endpoint = call_endpoint(call, broker)) == NULL)
-        *ret_text = STR_LITERAL("The coordinator does not advertise the listener you have come in by.");
+        *ret_text = STR_LITERAL("The coordinator does not advertise the listener that this client uses.");
     return endpoint;
 }
 

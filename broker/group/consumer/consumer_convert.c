@@ -94,7 +94,7 @@ int16_t consumer_check_upgrade(const struct shard *shard, const struct group *gr
     else if (classic->member_count > OPTION_NOW(shard->env->options, group_consumer_max_size))
         reason = "group.consumer.max.size";
     else if (convert_members(shard, classic, &members) != PST_OK)
-        reason = "its members use an assignor of their own";
+        reason = "its members use a custom assignor";
     if (reason == NULL)
         return KAFKA_NONE;
     LOG_INFO("group.not.converted", "group=\"%s\" to=consumer reason=\"%s\"", group->id, reason);
@@ -246,7 +246,7 @@ enum pst_status consumer_downgrade(struct shard *shard, struct group *group)
     }
     if (!described || size > shard->env->batch_bytes_max) { /* a classic group is one record */
         LOG_WARN("group.not.converted", "group=\"%s\" to=classic reason=\"%s\"", group->id,
-                 described ? "too large" : "a subscription is not understood");
+                 described ? "too large" : "a subscription cannot be parsed");
         return PST_UNSUPPORTED;
     }
     consumer_write_tombstones(shard, group);

@@ -93,11 +93,11 @@ static const char *find_mistake(const heartbeat_request *body, int16_t version)
     if (body->member_epoch != EPOCH_JOIN)
         return NULL;
     if (body->rebalance_timeout_ms == -1)
-        return "a member that joins must say its rebalance timeout";
+        return "a joining member must provide a rebalance timeout";
     if (body->topic_partitions_count != 0)
-        return "a member that joins must have no partitions";
+        return "a joining member must send an empty list of owned partitions";
     if (body->subscribed_topic_names_count < 0 && str_is_null(body->subscribed_topic_regex))
-        return "a member that joins must say its subscription";
+        return "a joining member must provide topic names or a regular expression";
     return NULL;
 }
 
