@@ -16,8 +16,9 @@
 
 #define MINUTE_MS INT64_C(60000)
 
-/* Each tombstone is a separate operation, so any number of them can be written in one go. */
-void offset_forget(struct shard *shard, struct group *group, struct str topic, int32_t partition)
+/* Deletes an offset, in memory and in the log. Each tombstone is a separate operation, so any number of them
+ * can be written in one go. */
+static void offset_forget(struct shard *shard, struct group *group, struct str topic, int32_t partition)
 {
     struct offset_commit_key key = {.group = group_id(group), .topic = topic, .partition = partition};
 

@@ -52,8 +52,6 @@ bool offset_partition_exists(const struct shard *shard, struct str topic, int32_
 
 /* Body: struct offset_delete_request. Responds with an offset_delete_response. */
 void offset_delete(struct shard *shard, struct shard_request *request);
-/* Deletes an offset, in memory and in the log. */
-void offset_forget(struct shard *shard, struct group *group, struct str topic, int32_t partition);
 /* Deletes an empty group with all its offsets, in memory and in the log. */
 void group_forget(struct shard *shard, struct group *group);
 /* Call this with the first image after a load. Deletes the offsets of topics that were deleted while the
