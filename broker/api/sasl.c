@@ -170,17 +170,17 @@ void login_refuse(struct session *session, struct str why)
 
 /* Checks a user name that the mechanism has verified. If the name is rejected, returns false and writes
  * the reason to the buffer. */
-static bool may_be(const struct session *session, struct str user, struct buf *answer)
+static bool may_be(const struct session *session, struct str user, struct buf *reply)
 {
     struct str known = session->principal->name;
 
     if (login_may_be_called(user) && (!is_renewal(session->login) || str_equal(user, known)))
         return true;
-    buf_reset(answer); /* the mechanism's final message is only for an accepted user */
+    buf_reset(reply); /* the mechanism's final message is only for an accepted user */
     if (!login_may_be_called(user))
-        buf_append_text(answer, "Authentication failed: a user cannot be called *");
+        buf_append_text(reply, "Authentication failed: a user cannot be called *");
     else
-        buf_printf(answer, "Cannot change principals during re-authentication from User.%.*s: User.%.*s",
+        buf_printf(reply, "Cannot change principals during re-authentication from User.%.*s: User.%.*s",
                    STR_FORMAT(known), STR_FORMAT(user));
     return false;
 }
@@ -201,17 +201,17 @@ static int64_t begin_lifetime(struct session *session, const struct sasl_step *s
 
 /* Processes one token from the client. With SASL_REFUSED, the buffer holds the error message and the
  * failure is logged. */
-static enum sasl_outcome take_login_token(struct session *session, struct str token, struct buf *answer,
+static enum sasl_outcome take_login_token(struct session *session, struct str token, struct buf *reply,
                                           int64_t *ret_lifetime_ms)
 {
     struct login *login = session->login;
-    struct sasl_step step = {.answer = answer, .now_ms = clock_wall_ms(session->env->clock)};
+    struct sasl_step step = {.answer = reply, .now_ms = clock_wall_ms(session->env->clock)};
     enum sasl_outcome outcome = login->exchange->step(login->exchange, token, &step);
 
     *ret_lifetime_ms = 0;
     if (outcome == SASL_GOES_ON)
         return outcome;
-    if (outcome == SASL_DONE && !may_be(session, step.user, answer))
+    if (outcome == SASL_DONE && !may_be(session, step.user, reply))
         outcome = SASL_REFUSED;
     if (outcome == SASL_DONE && !set_principal(session, step.user))
         outcome = SASL_BROKEN;
@@ -221,12 +221,11 @@ static enum sasl_outcome take_login_token(struct session *session, struct str to
         session->open = true;
         conn_set_frame_max(session->conn, 0);
     }
-    if (outcome == SASL_REFUSED && answer->length == 0) /* Kafka's text, which reveals nothing */
-        buf_printf(answer,
-                   "Authentication failed during %s due to invalid credentials with SASL mechanism %s",
+    if (outcome == SASL_REFUSED && reply->length == 0) /* Kafka's text, which reveals nothing */
+        buf_printf(reply, "Authentication failed during %s due to invalid credentials with SASL mechanism %s",
                    is_renewal(login) ? "re-authentication" : "authentication", login->mechanism->sasl->name);
     if (outcome == SASL_REFUSED)
-        log_refusal(session, step.user, step.reason != NULL ? str_of(step.reason) : buf_view(answer));
+        log_refusal(session, step.user, step.reason != NULL ? str_of(step.reason) : buf_view(reply));
     end_exchange(login);
     return outcome;
 }
@@ -236,20 +235,20 @@ enum frame_verdict login_take_token(struct session *session, struct str token)
     struct response_slot *slot;
     enum sasl_outcome outcome;
     int64_t lifetime_ms;
-    struct buf answer;
+    struct buf reply;
 
     if (session->login->state == LOGIN_AT_FOREIGN_TOKENS) {
         login_refuse(session, STR_LITERAL("the SASL mechanism cannot change during re-authentication"));
         return FRAME_TAKEN;
     }
-    buf_init(&answer, ANSWER_BYTES_MAX);
-    outcome = take_login_token(session, token, &answer, &lifetime_ms);
+    buf_init(&reply, ANSWER_BYTES_MAX);
+    outcome = take_login_token(session, token, &reply, &lifetime_ms);
     if (outcome == SASL_REFUSED)
         end_refused(session);
     slot = outcome == SASL_GOES_ON || outcome == SASL_DONE ? conn_slot_open(session->conn) : NULL;
     if (slot != NULL)
-        conn_slot_send(slot, &answer, NULL, 0);
-    buf_free(&answer);
+        conn_slot_send(slot, &reply, NULL, 0);
+    buf_free(&reply);
     return slot != NULL || outcome == SASL_REFUSED ? FRAME_TAKEN : FRAME_CLOSE;
 }
 
@@ -316,26 +315,26 @@ void api_handle_sasl_authenticate(struct call *call)
     const struct sasl_authenticate_request *request = call->request;
     struct session *session = call->session;
     enum sasl_outcome outcome;
-    struct buf answer;
+    struct buf reply;
 
     CALL_RESPONSE(sasl_authenticate_response, response);
     if (session->login == NULL || session->login->state != LOGIN_AT_TOKENS) {
         call_refuse(call, KAFKA_ILLEGAL_SASL_STATE);
         return;
     }
-    buf_init(&answer, ANSWER_BYTES_MAX);
-    outcome = take_login_token(session, request->auth_bytes, &answer, &response.session_lifetime_ms);
-    if (outcome == SASL_BROKEN || answer.status != PST_OK) {
+    buf_init(&reply, ANSWER_BYTES_MAX);
+    outcome = take_login_token(session, request->auth_bytes, &reply, &response.session_lifetime_ms);
+    if (outcome == SASL_BROKEN || reply.status != PST_OK) {
         call_discard(call);
         conn_close(session->conn, "out of memory");
     } else if (outcome == SASL_REFUSED) {
         response.error_code = KAFKA_SASL_AUTHENTICATION_FAILED;
-        response.error_message = buf_view(&answer);
+        response.error_message = buf_view(&reply);
         call_respond(call, &response);
         end_refused(session);
     } else {
-        response.auth_bytes = buf_view(&answer);
+        response.auth_bytes = buf_view(&reply);
         call_respond(call, &response);
     }
-    buf_free(&answer);
+    buf_free(&reply);
 }

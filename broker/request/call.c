@@ -200,7 +200,7 @@ static void call_finish(struct call *call)
         return;
     }
     conn = session->conn;
-    if (!call->answered) {
+    if (!call->has_response) {
         if (call->slot != NULL)
             conn_slot_skip(call->slot);
         call_discard(call);
@@ -260,7 +260,7 @@ static bool call_encode(struct call *call, const void *response)
 void call_prepare(struct call *call, const void *response)
 {
     buf_reset(&call->bytes);
-    call->answered = call_encode(call, response);
+    call->has_response = call_encode(call, response);
 }
 
 void call_respond_prepared(struct call *call)
@@ -281,7 +281,7 @@ void call_respond_slices(struct call *call, const void *response, struct respons
 {
     call->slices = slices;
     call->slice_count = count;
-    call->answered = call_encode(call, response);
+    call->has_response = call_encode(call, response);
     call_finish(call);
 }
 
@@ -314,7 +314,7 @@ static bool encode_error(struct call *call, int16_t error)
 void call_refuse(struct call *call, int16_t error)
 {
     buf_reset(&call->bytes);
-    call->answered = encode_error(call, error);
+    call->has_response = encode_error(call, error);
     call_return(call);
 }
 

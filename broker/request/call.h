@@ -100,7 +100,7 @@ struct call {
     struct buf bytes;
     struct response_slice *slices;
     unsigned slice_count;
-    bool answered;
+    bool has_response;
 };
 
 /* Declares a response struct and sets its fields to the schema's defaults. */

@@ -120,9 +120,9 @@ static int16_t find_offset(struct partition *partition, struct log *log, int64_t
     }
 }
 
-static int16_t visit(struct partition *partition, int64_t timestamp,
-                     const struct list_offsets_request *request,
-                     struct list_offsets_response_partition_response *ret)
+static int16_t find_partition_offset(struct partition *partition, int64_t timestamp,
+                                     const struct list_offsets_request *request,
+                                     struct list_offsets_response_partition_response *ret)
 {
     unsigned visit;
     struct log *log = partition_enter(partition, &visit);
@@ -149,10 +149,10 @@ static int16_t list_old_style(struct call *call, struct partition *partition,
     if (offsets == NULL)
         return KAFKA_UNKNOWN_SERVER_ERROR;
     if (ret->offset < 0) /* no record is as new as the timestamp */
-        error = visit(partition, TIME_LATEST, call->request, ret);
+        error = find_partition_offset(partition, TIME_LATEST, call->request, ret);
     offsets[0] = ret->offset;
     if (error == KAFKA_NONE)
-        error = visit(partition, TIME_EARLIEST, call->request, ret);
+        error = find_partition_offset(partition, TIME_EARLIEST, call->request, ret);
     offsets[1] = ret->offset;
     if (error != KAFKA_NONE || want->max_num_offsets <= 0)
         return error;
@@ -185,7 +185,7 @@ static void answer_partition_offset(struct call *call, const struct list_offsets
     if (ret->error_code == KAFKA_NOT_LEADER_OR_FOLLOWER && request->replica_id == DEBUGGER)
         ret->error_code = KAFKA_NONE;
     if (ret->error_code == KAFKA_NONE)
-        ret->error_code = visit(partition, want->timestamp, request, ret);
+        ret->error_code = find_partition_offset(partition, want->timestamp, request, ret);
     if (ret->error_code == KAFKA_NONE && call->version == 0)
         ret->error_code = list_old_style(call, partition, want, ret);
     if (ret->error_code == KAFKA_OFFSET_NOT_AVAILABLE && call->version < 5) /* older clients do not know it */

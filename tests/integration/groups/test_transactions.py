@@ -112,11 +112,11 @@ class Worker(threading.Thread):
         if not producer.epochs:
             assert patient(lambda: (ask(producer.client, "AddOffsetsToTxn", 3, {
                 **producer.who(), "groupId": self.group})["errorCode"],), "the group's partition")[0] == 0
-        response = lambda: (ask(producer.client, "TxnOffsetCommit", version, {
+        commit = lambda: (ask(producer.client, "TxnOffsetCommit", version, {
             **producer.who(), "groupId": self.group, "topics": [{"name": "t", "partitions": [
                 {"partitionIndex": 0, "committedOffset": self.next, "committedMetadata": ""}]}]})
             ["topics"][0]["partitions"][0]["errorCode"],)
-        assert patient(response, "the offset")[0] == 0
+        assert patient(commit, "the offset")[0] == 0
 
     def transaction(self, producer, commit):
         value = b"%d-%d" % (self.number, self.next)
