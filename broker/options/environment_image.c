@@ -132,6 +132,30 @@ static void warn_unless_on_volume(struct environment *environment, struct str di
                STR_FORMAT(dir));
 }
 
+static bool has_data_in_log_dirs(struct environment *environment)
+{
+    struct str dir;
+
+    for (struct str rest = str_items(str_of(environment->options->log_dirs)); str_next_item(&rest, &dir);) {
+        if (has_data(environment, environment_text(environment, "%.*s", STR_FORMAT(dir))))
+            return true;
+    }
+    return false;
+}
+
+/* Earlier images stored their data in `own` even if a file, KAFKA_LOG_DIR or KAFKA_CFG_LOG_DIRS named another
+ * directory.  Obeying that setting now would start an empty broker. */
+static void keep_existing_data(struct environment *environment, const char *own)
+{
+    if (!has_data(environment, own) || has_data_in_log_dirs(environment))
+        return;
+    buf_printf(environment->messages,
+               "warning: log.dirs=%s has no data, so the broker uses %s, which has. To switch, stop the "
+               "broker and move the data\n",
+               environment->options->log_dirs, own);
+    environment_set(environment, "log.dirs", own, WHERE);
+}
+
 static void settle_log_dirs(struct environment *environment, const char *own)
 {
     const struct broker_options *options = environment->options;
@@ -142,6 +166,7 @@ static void settle_log_dirs(struct environment *environment, const char *own)
                         environment->is_image ? choose_log_dir(environment, own) : own, WHERE);
     if (!environment->is_image)
         return;
+    keep_existing_data(environment, own);
     warn_of_unused_data(environment, own);
     for (size_t i = 0; i < VOLUME_COUNT; i++) {
         if (strcmp(volumes[i].mount, volumes[i].data) == 0)

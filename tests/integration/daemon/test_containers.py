@@ -217,7 +217,26 @@ def metadata_log_dir_holds_the_metadata():
     broker.stop()
 
 
+def an_upgrade_keeps_the_data_in_the_images_directory():
+    """Earlier images stored their data in /var/lib/penstock whatever these settings said."""
+    container = Container().start()
+    assert container.client().create_topic("t")[0] == 0
+    container.stop()
+    for name in ("KAFKA_LOG_DIR", "KAFKA_CFG_LOG_DIRS"):
+        container.environment[name] = container.dir + "/new"
+        assert container.start().client().fetch("t", 0)[0] == 0, name
+        container.stop()
+        assert "the broker uses %s/var/lib/penstock" % container.dir in container.check().stderr, name
+        del container.environment[name]
+    container.mount("/mnt/shared/config/server.properties", "log.dirs=%s/new" % container.dir)
+    assert container.start().client().fetch("t", 0)[0] == 0 and not os.path.exists(container.dir + "/new")
+    container.stop()
+    shutil.copytree(container.dir + "/var/lib/penstock", container.dir + "/new")
+    assert "holds a broker's data, but log.dirs is %s/new" % container.dir in container.check().stderr
+
+
 run(a_jaas_file_gives_each_listener_its_users, apaches_file_names_and_credentials_open_the_stores,
     bitnamis_users_log_in_with_every_mechanism, bitnamis_certificates_are_found_and_clients_need_one,
     a_mounted_file_is_read_and_variables_override_it, data_of_another_image_are_found_and_keep_their_cluster_id,
-    several_nodes_never_start_as_separate_clusters, metadata_log_dir_holds_the_metadata)
+    several_nodes_never_start_as_separate_clusters, metadata_log_dir_holds_the_metadata,
+    an_upgrade_keeps_the_data_in_the_images_directory)
