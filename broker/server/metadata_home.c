@@ -128,11 +128,14 @@ enum pst_status metadata_home_open(struct metadata_home *home, const struct brok
     home->dir = found != NULL ? found : named;
     if (found != NULL)
         return PST_OK;
-    if (named == NULL && has_metadata(wanted))
+    /* An offline directory may hold the live log, and the one in metadata.log.dir may be stale.  A standalone
+     * broker would then rename every newer partition to -stray; a cluster member catches up instead. */
+    if (named == NULL && has_metadata(wanted) && (!is_standalone || log_manager_is_complete(logs)))
         return open_separate(home, options, logs, messages);
     if (!log_manager_is_complete(logs)) {
         buf_append_text(messages,
-                        "error: log.dirs: the metadata may be in a directory that cannot be used\n");
+                        "error: log.dirs: the metadata may be in a directory that cannot be used. Repair it, "
+                        "or remove it from log.dirs if it has no " METADATA_DIR_NAME "\n");
         return PST_OFFLINE;
     }
     if (is_standalone && refuse_partitions_without_metadata(logs, messages))

@@ -235,8 +235,29 @@ def an_upgrade_keeps_the_data_in_the_images_directory():
     assert "holds a broker's data, but log.dirs is %s/new" % container.dir in container.check().stderr
 
 
+def a_stale_metadata_log_is_not_used_while_a_directory_is_offline():
+    meta, first, second = (os.path.join(TMP, "stale-" + name) for name in ("meta", "first", "second"))
+    broker = Broker("stale", ["metadata.log.dir=" + meta, "log.dirs=%s,%s" % (first, second), "penstock.http.listener="])
+    broker.start().stop()
+    shutil.copytree(meta + "/__cluster_metadata-0", first + "/__cluster_metadata-0")  # from now on the live copy
+    for topic in ("a", "b"):
+        assert broker.start().client().create_topic(topic, 2)[0] == 0
+        assert broker.client().produce(topic, batch([b"kept"]))[0] == 0
+        broker.stop()
+    os.rename(first, first + ".away")
+    open(first, "w").close()
+    result = subprocess.run(broker.command(), capture_output=True, text=True, timeout=15)
+    assert result.returncode == 1 and "a directory that cannot be used" in result.stderr, result
+    assert not [name for name in os.listdir(second) if name.endswith("-stray")]
+    os.remove(first)
+    os.rename(first + ".away", first)
+    assert [broker.start().client().read_all("a"), broker.client().read_all("b")] == [[b"kept"]] * 2
+    broker.stop()
+
+
 run(a_jaas_file_gives_each_listener_its_users, apaches_file_names_and_credentials_open_the_stores,
     bitnamis_users_log_in_with_every_mechanism, bitnamis_certificates_are_found_and_clients_need_one,
     a_mounted_file_is_read_and_variables_override_it, data_of_another_image_are_found_and_keep_their_cluster_id,
     several_nodes_never_start_as_separate_clusters, metadata_log_dir_holds_the_metadata,
-    an_upgrade_keeps_the_data_in_the_images_directory)
+    an_upgrade_keeps_the_data_in_the_images_directory,
+    a_stale_metadata_log_is_not_used_while_a_directory_is_offline)
