@@ -8,6 +8,7 @@
 #include "broker/options/listener_options.h"
 #include "common/auth/jaas.h"
 
+#include <fnmatch.h>
 #include <strings.h>
 
 #define WHERE          "Bitnami's defaults"
@@ -73,7 +74,29 @@ static void set_store(struct environment *environment, const char *store, const 
                                 password, "KAFKA_CERTIFICATE_PASSWORD");
 }
 
-static void apply_certificates(struct environment *environment)
+static bool has_key_store(const struct broker_options *options)
+{
+    return options->ssl_keystore_location[0] != '\0' || options->ssl_keystore_key[0] != '\0';
+}
+
+/* Whether a KAFKA_CFG_ variable that no KAFKA_ variable overrides configures a key store. */
+static bool has_key_store_variable(struct environment *environment)
+{
+    for (size_t i = 0; i < environment->count; i++) {
+        const struct variable *variable = &environment->variables[i];
+
+        if (fnmatch(BITNAMI_PREFIX "SSL_KEYSTORE_*", variable->name, 0) != 0 &&
+            fnmatch(BITNAMI_PREFIX "LISTENER_NAME_*_SSL_KEYSTORE_*", variable->name, 0) != 0)
+            continue;
+        if (variable->value[0] != '\0' &&
+            environment_get(environment, environment_text(environment, "KAFKA_%s",
+                                                          variable->name + strlen(BITNAMI_PREFIX))) == NULL)
+            return true;
+    }
+    return false;
+}
+
+static void apply_stores(struct environment *environment)
 {
     const char *type = environment_get(environment, "KAFKA_TLS_TYPE");
     const char *password = environment_get(environment, "KAFKA_CERTIFICATE_PASSWORD");
@@ -83,7 +106,6 @@ static void apply_certificates(struct environment *environment)
     trust = trust != NULL ? environment_path(environment, trust)
                           : find_mounted(environment, is_pem ? "certs/kafka.truststore.pem"
                                                              : "certs/kafka.truststore.jks");
-    environment_set_default(environment, "ssl.client.auth", "required", WHERE);
     if (type != NULL) {
         environment_set_default(environment, "ssl.keystore.type", type, "KAFKA_TLS_TYPE");
         environment_set_default(environment, "ssl.truststore.type", type, "KAFKA_TLS_TYPE");
@@ -102,6 +124,17 @@ static void apply_certificates(struct environment *environment)
     }
     if (environment->options->ssl_truststore_location[0] == '\0')
         set_pem(environment, "ssl.truststore.certificates", trust);
+}
+
+/* Bitnami requires client certificates by default.  That default applies only to a key store that was set up
+ * Bitnami's way: a leftover variable must not lock out the clients of another setup. */
+static void apply_certificates(struct environment *environment)
+{
+    bool had_key_store = has_key_store(environment->options);
+
+    apply_stores(environment);
+    if ((!had_key_store && has_key_store(environment->options)) || has_key_store_variable(environment))
+        environment_set_default(environment, "ssl.client.auth", "required", WHERE);
 }
 
 static void apply_client_auth(struct environment *environment, const struct listener_address *listener)

@@ -255,9 +255,21 @@ def a_stale_metadata_log_is_not_used_while_a_directory_is_offline():
     broker.stop()
 
 
+def only_bitnamis_key_stores_require_client_certificates():
+    subprocess.run([os.path.join(BUILD, "penstock"), "certs", "-q", CERTS + "2", "--host", "127.0.0.1"], check=True)
+    store, ca = CERTS + "2/broker.pem", CERTS + "2/ca.pem"
+    for names, is_open in ((["KAFKA_SSL"], True), (["KAFKA_SSL", "KAFKA_CFG_SSL"], True), (["KAFKA_CFG_SSL"], False),
+                           (["KAFKA_CFG_LISTENER_NAME_SSL_SSL"], False)):
+        container = Container(KAFKA_LISTENERS="SSL://127.0.0.1:0", KAFKA_SSL_TRUSTSTORE_LOCATION=ca, ALLOW_PLAINTEXT_LISTENER="yes",
+                              **{name + "_KEYSTORE_LOCATION": store for name in names}).start()
+        assert container.admits(security_protocol="SSL", ssl_ca_location=ca) == is_open, names
+        container.stop()
+
+
 run(a_jaas_file_gives_each_listener_its_users, apaches_file_names_and_credentials_open_the_stores,
     bitnamis_users_log_in_with_every_mechanism, bitnamis_certificates_are_found_and_clients_need_one,
     a_mounted_file_is_read_and_variables_override_it, data_of_another_image_are_found_and_keep_their_cluster_id,
     several_nodes_never_start_as_separate_clusters, metadata_log_dir_holds_the_metadata,
     an_upgrade_keeps_the_data_in_the_images_directory,
-    a_stale_metadata_log_is_not_used_while_a_directory_is_offline)
+    a_stale_metadata_log_is_not_used_while_a_directory_is_offline,
+    only_bitnamis_key_stores_require_client_certificates)
