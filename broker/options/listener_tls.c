@@ -28,7 +28,8 @@ static const struct {
     {offsetof(struct tls_settings, protocols), "ssl.enabled.protocols"},
     {offsetof(struct tls_settings, cipher_suites), "ssl.cipher.suites"},
 };
-#define TEXT_COUNT (sizeof texts / sizeof texts[0])
+#define TEXT_COUNT      (sizeof texts / sizeof texts[0])
+#define KEY_STORE_TEXTS 6 /* the first entries of `texts` describe the key store */
 _Static_assert(TEXT_COUNT == LISTENER_TLS_TEXTS, "a reference for each text");
 
 static const char **text_at(const struct tls_settings *settings, size_t i)
@@ -243,6 +244,27 @@ enum pst_status listener_tls_look(struct listener_tls *tls, struct buf *reason)
         status = check_pem_text("ssl.keystore.key", settings->keys.key, reason);
     if (status == PST_OK)
         status = check_pem_text("ssl.keystore.certificate.chain", settings->keys.certificates, reason);
+    return status;
+}
+
+enum pst_status listener_tls_combine(const struct listener_tls *keys, const struct listener_tls *trust,
+                                     struct listener_tls *ret, struct buf *reason)
+{
+    enum pst_status status;
+    bool kept;
+
+    *ret = *trust;
+    kept = keep_providers(ret, trust->providers, trust->provider_count);
+    for (size_t i = 0; i < TEXT_COUNT; i++) {
+        if (i < KEY_STORE_TEXTS)
+            kept &= keep_text(ret, i, *text_at(&keys->settings, i), NULL);
+        else
+            kept &= keep_text(ret, i, *text_at(&trust->settings, i), trust->references[i]);
+    }
+    status = kept ? listener_tls_look(ret, reason) : PST_NOMEM;
+    ret->files[0] = keys->files[0];
+    if (status != PST_OK)
+        listener_tls_free(ret);
     return status;
 }
 

@@ -40,6 +40,11 @@ MUST_CHECK enum pst_status listener_tls_read(const struct broker_options *option
 /* Resolves the references of config providers anew and looks at the files.  May block.  PST_NOMEM;
  * PST_INVALID: `reason` names the setting, which is empty then. */
 MUST_CHECK enum pst_status listener_tls_look(struct listener_tls *tls, struct buf *reason);
+/* Makes a copy with the key store of `keys` and everything else of `trust`, and scans the trust store and the
+ * CRLs again.  Results as for listener_tls_look; after a failure *ret is empty. */
+MUST_CHECK enum pst_status listener_tls_combine(const struct listener_tls *keys,
+                                                const struct listener_tls *trust, struct listener_tls *ret,
+                                                struct buf *reason);
 void listener_tls_free(struct listener_tls *tls);
 MUST_CHECK enum pst_status listener_tls_copy(const struct listener_tls *from,
                                              struct listener_tls *ret);             /* PST_NOMEM */

@@ -346,6 +346,39 @@ static void log_refused_renewal(const struct tls_endpoint *endpoint, enum pst_st
               endpoint->address.name, role_of(endpoint), STR_FORMAT(reason_or_status(reason, status)));
 }
 
+/* After a refused reload, applies the trust store and CRLs of `next` with the old keys, so that a bad key
+ * store cannot keep a revoked certificate or a removed CA trusted.  The caller holds `renewing`. */
+static void renew_trust_only(struct certificates *certificates, struct tls_endpoint *endpoint,
+                             const struct listener_tls *next)
+{
+    bool had_trust = tls_store_is_set(&endpoint->in_use.settings.trust);
+    struct tls_context *fresh = NULL;
+    struct listener_tls combined;
+    enum pst_status status;
+    struct buf reason;
+
+    buf_init(&reason, REASON_BYTES_MAX);
+    status = listener_tls_combine(&endpoint->in_use, next, &combined, &reason);
+    if (status == PST_OK && tls_store_is_set(&combined.settings.trust) == had_trust &&
+        !listener_tls_same(&combined, &endpoint->in_use))
+        status = tls_context_new_with_keys(&combined.settings, endpoint->context, &fresh, &reason);
+    if (fresh != NULL && had_trust && endpoint->between_brokers && endpoint->was_used &&
+        tls_context_certificate(fresh) != NULL)
+        status = check_trust(endpoint->context, fresh, &reason);
+    if (status == PST_OK && fresh != NULL) {
+        set_context(certificates, endpoint, fresh);
+        listener_tls_free(&endpoint->in_use);
+        endpoint->in_use = combined;
+        LOG_WARN("tls.certificate",
+                 "listener=%s role=%s text=\"the new trust store and CRLs apply, with the old key\"",
+                 endpoint->address.name, role_of(endpoint));
+    } else {
+        tls_context_unref(fresh);
+        listener_tls_free(&combined);
+    }
+    buf_free(&reason);
+}
+
 /* Brings the context in line with `next`, which this takes over.  After a refusal the old context stays, and
  * the watch tries again only when something has changed once more.  Lock: renewing. */
 static void renew_endpoint(struct certificates *certificates, struct tls_endpoint *endpoint,
@@ -372,6 +405,7 @@ static void renew_endpoint(struct certificates *certificates, struct tls_endpoin
         } else {
             listener_tls_free(&copy);
             log_refused_renewal(endpoint, status, &reason);
+            renew_trust_only(certificates, endpoint, next);
         }
     }
     listener_tls_free(&endpoint->last_seen);

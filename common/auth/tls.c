@@ -172,23 +172,39 @@ static int64_t earliest_expiry_s(const struct tls_items *keys)
     return earliest_s;
 }
 
-static enum pst_status use_keys(struct tls_context *context, const struct tls_settings *settings,
-                                struct buf *reason)
+/* After a failure the caller frees the partial copy. */
+static enum pst_status copy_keys(const struct tls_items *from, struct tls_items *to)
+{
+    for (; from != NULL && from->key != NULL; from = from->next, to = to->next) {
+        to->key = EVP_PKEY_up_ref(from->key) == 1 ? from->key : NULL;
+        to->certificates = X509_chain_up_ref(from->certificates);
+        to->next = from->next == NULL ? NULL : calloc(1, sizeof *to);
+        if (to->key == NULL || to->certificates == NULL || (from->next != NULL && to->next == NULL))
+            return PST_NOMEM;
+    }
+    return PST_OK;
+}
+
+static enum pst_status load_keys(const struct tls_settings *settings, struct tls_items *ret,
+                                 struct buf *reason)
+{
+    if (tls_store_is_set(&settings->keys))
+        return tls_keys_read(&settings->keys, ret, reason);
+    if (!settings->server)
+        return PST_OK;
+    buf_append_text(reason, "ssl.keystore.location is missing: a server needs a key and its certificate");
+    return PST_INVALID;
+}
+
+static enum pst_status use_keys(struct tls_context *context, struct buf *reason)
 {
     struct tls_items *keys = &context->keys;
     struct stack_st_X509 *issuers;
-    enum pst_status status;
+    enum pst_status status = PST_OK;
     X509 *own;
 
-    if (!tls_store_is_set(&settings->keys)) {
-        if (!settings->server)
-            return PST_OK;
-        buf_append_text(reason, "ssl.keystore.location is missing: a server needs a key and its certificate");
-        return PST_INVALID;
-    }
-    status = tls_keys_read(&settings->keys, keys, reason);
-    if (status != PST_OK)
-        return status;
+    if (keys->key == NULL)
+        return PST_OK;
     context->expiry.certificate_s = earliest_expiry_s(keys);
     if (keys->next != NULL)
         SSL_CTX_set_cert_cb(context->ssl, tls_choose_key, keys);
@@ -284,8 +300,9 @@ static void set_behaviour(SSL_CTX *ssl, const struct tls_settings *settings)
         SSL_CTX_set_options(ssl, SSL_OP_ENABLE_KTLS | SSL_OP_CIPHER_SERVER_PREFERENCE);
 }
 
-enum pst_status tls_context_new(const struct tls_settings *settings, struct tls_context **ret,
-                                struct buf *reason)
+enum pst_status tls_context_new_with_keys(const struct tls_settings *settings,
+                                          const struct tls_context *key_source, struct tls_context **ret,
+                                          struct buf *reason)
 {
     struct tls_context *context = calloc(1, sizeof *context);
     enum pst_status status = PST_NOMEM;
@@ -305,7 +322,10 @@ enum pst_status tls_context_new(const struct tls_settings *settings, struct tls_
     if (status == PST_OK)
         status = set_cipher_suites(context->ssl, settings->cipher_suites, reason);
     if (status == PST_OK)
-        status = use_keys(context, settings, reason);
+        status = key_source == NULL ? load_keys(settings, &context->keys, reason)
+                                    : copy_keys(&key_source->keys, &context->keys);
+    if (status == PST_OK)
+        status = use_keys(context, reason);
     if (status == PST_OK)
         status = use_trust(context->ssl, settings, reason);
     if (status == PST_OK && settings->crl_location != NULL && settings->crl_location[0] != '\0')
@@ -317,6 +337,12 @@ enum pst_status tls_context_new(const struct tls_settings *settings, struct tls_
     }
     *ret = context;
     return PST_OK;
+}
+
+enum pst_status tls_context_new(const struct tls_settings *settings, struct tls_context **ret,
+                                struct buf *reason)
+{
+    return tls_context_new_with_keys(settings, NULL, ret, reason);
 }
 
 struct tls_context *tls_context_ref(struct tls_context *context)

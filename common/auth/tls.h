@@ -38,6 +38,11 @@ struct tls_context;
  * `reason` names the setting and says what to do. */
 MUST_CHECK enum pst_status tls_context_new(const struct tls_settings *settings, struct tls_context **ret,
                                            struct buf *reason);
+/* Like tls_context_new, but takes the keys and their certificates from `key_source` instead of
+ * settings->keys. */
+MUST_CHECK enum pst_status tls_context_new_with_keys(const struct tls_settings *settings,
+                                                     const struct tls_context *key_source,
+                                                     struct tls_context **ret, struct buf *reason);
 struct tls_context *tls_context_ref(struct tls_context *context);
 void tls_context_unref(struct tls_context *context); /* NULL is fine */
 

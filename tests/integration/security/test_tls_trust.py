@@ -226,6 +226,33 @@ def a_reload_names_what_needs_a_restart():
     broker.stop()
 
 
+def a_refused_key_does_not_hold_back_the_trust_store_or_the_crls():
+    certify("stranger", "ca")
+    publish("held.key", "server.key")
+    publish("held.pem", "server.crt")
+    publish("held.crt", "clients.crt", "ca.crt")
+    publish("held.crl", make_crl("clients"), make_crl("ca"))
+    broker = make_broker("held", "ssl.client.auth=required", "penstock.http.listener=",
+                         "ssl.keystore.key=${dir:%s:held.key}" % TMP, store("crl", "held.crl"),
+                         "ssl.keystore.certificate.chain=${dir:%s:held.pem}" % TMP,
+                         "ssl.truststore.certificates=${dir:%s:held.crt}" % TMP).start()
+    assert connect(broker, "bob") and connect(broker, "stranger")
+    publish("held.key", "stranger.key")
+    publish("held.pem", "stranger.crt")
+    wait_for(lambda: "ssl.allow.dn.changes" in broker.text(), "the refusal of another subject")
+    publish("held.crl", make_crl("clients", "bob"), make_crl("ca"))
+    wait_for(lambda: not connect(broker, "bob"), "the new CRL")
+    (HERE / "held.pem").unlink()
+    publish("held.crt", "clients.crt")
+    wait_for(lambda: not connect(broker, "stranger"), "the new trust store")
+    assert connect(broker, "alice") == der("server")
+    publish("held.key", "server.key")
+    publish("held.pem", "server.crt")
+    publish("held.crt", "clients.crt", "ca.crt")
+    wait_for(lambda: connect(broker, "stranger"), "the first trust store")
+    broker.stop()
+
+
 certify("ca", days=60)
 certify("clients")
 certify("middle", "clients", extension="basicConstraints=critical,CA:true")
@@ -233,4 +260,5 @@ for who, signer in (("server", "ca"), ("alice", "clients"), ("bob", "clients"), 
     certify(who, signer)
 run(separate_pem_files_are_watched, revoked_clients_are_refused, the_client_refuses_a_revoked_broker,
     metrics_tell_when_certificates_expire, the_key_fits_the_name_and_the_algorithm,
-    a_client_picks_the_key_that_the_broker_trusts, the_check_refuses_what_cannot_work, a_reload_names_what_needs_a_restart)
+    a_client_picks_the_key_that_the_broker_trusts, the_check_refuses_what_cannot_work, a_reload_names_what_needs_a_restart,
+    a_refused_key_does_not_hold_back_the_trust_store_or_the_crls)
