@@ -3,11 +3,17 @@
 #include "broker/options/listeners.h"
 
 #include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
 #include <strings.h>
 #include <unistd.h>
 
 #define SERVERS "controller.quorum.bootstrap.servers"
 #define VOTERS  "controller.quorum.voters"
+#define ZOOKEEPER_CLUSTER                                                                                    \
+    "with zookeeper.connect this suggests one of several brokers, but Penstock does not use ZooKeeper, so "  \
+    "each would start a separate cluster. For a cluster, set process.roles=broker and " SERVERS              \
+    ". For a single node, delete zookeeper.connect"
 
 static bool has_role_of_broker(const struct broker_options *options)
 {
@@ -147,24 +153,57 @@ static bool is_own_server(const struct broker_options *options, struct str serve
            (gethostname(machine, sizeof machine - 1) == 0 && strcasecmp(machine, address.host) == 0);
 }
 
-/* Brokers that find each other through ZooKeeper would each start a cluster of their own. */
-static enum pst_status check_zookeeper(const struct broker_options *options, struct buf *reason)
+/* Returns the first setting that asks for several replicas, or NULL. */
+static const char *find_replicated_setting(const struct broker_options *options)
 {
-    static const char *const counts[] = {"node.id", "default.replication.factor", "min.insync.replicas",
-                                         "offsets.topic.replication.factor",
-                                         "transaction.state.log.replication.factor"};
+    static const char *const keys[] = {"default.replication.factor", "min.insync.replicas",
+                                       "offsets.topic.replication.factor",
+                                       "transaction.state.log.replication.factor"};
 
-    for (size_t i = 0; i < sizeof counts / sizeof counts[0] && options->names_zookeeper; i++) {
-        const struct option_row *row = options_find(counts[i]);
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        const struct option_row *row = options_find(keys[i]);
 
         if (options_is_set(options, row) && options_number(options, row) > 1)
-            return options_refuse(
-                options, counts[i], reason,
-                "with zookeeper.connect this describes one of several brokers, but Penstock "
-                "does not use ZooKeeper and would start a separate cluster. For a cluster, set "
-                "process.roles=broker and " SERVERS ". For a single node, delete zookeeper.connect");
+            return keys[i];
     }
-    return PST_OK;
+    return NULL;
+}
+
+/* A broker that uses ZooKeeper writes no metadata log. */
+static bool has_metadata_log(struct str dirs)
+{
+    char path[PATH_MAX];
+    struct str dir;
+
+    for (struct str rest = str_items(dirs); str_next_item(&rest, &dir);) {
+        snprintf(path, sizeof path, "%.*s/__cluster_metadata-0", STR_FORMAT(dir));
+        if (access(path, F_OK) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Brokers that expect to find each other through ZooKeeper would each start a separate cluster.  A broker
+ * that has already run standalone keeps starting. */
+static enum pst_status check_zookeeper(const struct broker_options *options, struct buf *reason)
+{
+    const char *key = options->names_zookeeper ? find_replicated_setting(options) : NULL;
+
+    if (key == NULL || has_metadata_log(str_of(options->log_dirs)) ||
+        has_metadata_log(str_of(options->metadata_log_dir)))
+        return PST_OK;
+    return options_refuse(options, key, reason, ZOOKEEPER_CLUSTER);
+}
+
+static void warn_of_zookeeper(const struct broker_options *options, struct buf *messages)
+{
+    const char *key = find_replicated_setting(options);
+
+    if (!options->names_zookeeper || (key == NULL && options->node_id <= 1))
+        return;
+    key = key == NULL ? "node.id" : key;
+    buf_printf(messages, "warning: %s=%" PRId64 ": " ZOOKEEPER_CLUSTER "\n", key,
+               options_number(options, options_find(key)));
 }
 
 static enum pst_status check_alone(const struct broker_options *options, struct buf *reason)
@@ -207,6 +246,7 @@ void cluster_options_warn(const struct broker_options *options, struct buf *mess
 {
     if (options_join_cluster(options))
         return;
+    warn_of_zookeeper(options, messages);
     if (has_role_of_broker(options))
         buf_append_text(messages, "warning: process.roles: this broker is a cluster of its own, because no "
                                   "controllers are named; " SERVERS " has it join theirs\n");

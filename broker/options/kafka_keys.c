@@ -26,9 +26,11 @@
 #define NO_TIERED_STORAGE                "Penstock has no tiered storage, and does not open topics that use it"
 #define REMOVED                          "Kafka 4 has removed the setting"
 
-#define NOTE(pattern, reason)            {pattern, KAFKA_KEY_NOTE, "", reason},
-#define WARN(pattern, reason)            {pattern, KAFKA_KEY_WARN, "", reason},
-#define REFUSE(pattern, allowed, reason) {pattern, KAFKA_KEY_REFUSE, allowed, reason},
+#define NOTE(pattern, reason)            {pattern, KAFKA_KEY_NOTE, "", reason, KAFKA_KEY_ALWAYS},
+#define WARN(pattern, reason)            {pattern, KAFKA_KEY_WARN, "", reason, KAFKA_KEY_ALWAYS},
+#define REFUSE(pattern, allowed, reason) REFUSE_IF(ALWAYS, pattern, allowed, reason)
+#define REFUSE_IF(condition, pattern, allowed, reason)                                                       \
+    {pattern, KAFKA_KEY_REFUSE, allowed, reason, KAFKA_KEY_##condition},
 static const struct kafka_key keys[] = {
 #include "broker/options/kafka_keys.def"
 };
@@ -47,6 +49,14 @@ bool kafka_key_refuses(const struct kafka_key *row, struct str value)
     return row->verdict == KAFKA_KEY_REFUSE && value.length > 0 && !str_list_has(str_of(row->allowed), value);
 }
 
+void kafka_key_explain_refusal(const struct kafka_key *row, const char *key, struct str value,
+                               struct buf *out)
+{
+    buf_printf(out, "%s=%.*s: %s", key, STR_FORMAT(value), row->reason);
+    if (row->allowed[0] != '\0')
+        buf_printf(out, " (accepted: %s)", row->allowed);
+}
+
 enum pst_status kafka_key_report(const struct kafka_key *row, const char *key, struct str value,
                                  const char *where, struct buf *messages)
 {
@@ -57,9 +67,16 @@ enum pst_status kafka_key_report(const struct kafka_key *row, const char *key, s
     }
     if (!kafka_key_refuses(row, value))
         return PST_OK; /* it asks for what Penstock does */
-    buf_printf(messages, "error: %s: %s=%.*s: %s", where, key, STR_FORMAT(value), row->reason);
-    if (row->allowed[0] != '\0')
-        buf_printf(messages, " (accepted: %s)", row->allowed);
+    if (row->condition != KAFKA_KEY_ALWAYS) {
+        buf_printf(
+            messages, "warning: %s: %s has no effect: %s\n", where, key,
+            row->condition == KAFKA_KEY_WITH_TLS
+                ? "Penstock uses OpenSSL, and refuses this setting if a listener uses TLS"
+                : "listeners has the address, and Penstock refuses this setting unless listeners is set");
+        return PST_OK;
+    }
+    buf_printf(messages, "error: %s: ", where);
+    kafka_key_explain_refusal(row, key, value, messages);
     buf_put_u8(messages, '\n');
     return PST_INVALID;
 }

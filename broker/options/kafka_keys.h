@@ -13,11 +13,19 @@ enum kafka_key_verdict {
     KAFKA_KEY_REFUSE,
 };
 
+/* When a KAFKA_KEY_REFUSE row stops the broker.  Otherwise the setting only causes a warning. */
+enum kafka_key_condition {
+    KAFKA_KEY_ALWAYS,
+    KAFKA_KEY_WITH_TLS,
+    KAFKA_KEY_WITHOUT_LISTENERS,
+};
+
 struct kafka_key {
     const char *pattern;
     enum kafka_key_verdict verdict;
     const char *allowed; /* KAFKA_KEY_REFUSE: the harmless values, separated by commas */
     const char *reason;
+    enum kafka_key_condition condition;
 };
 
 /* `key` is without "listener.name.LISTENER.".  NULL: the table has no row for it. */
@@ -27,6 +35,10 @@ bool kafka_key_refuses(const struct kafka_key *row, struct str value);
  * PST_INVALID: the line is an error, and the broker must not start. */
 MUST_CHECK enum pst_status kafka_key_report(const struct kafka_key *row, const char *key, struct str value,
                                             const char *where, struct buf *messages);
+/* Appends "key=value: reason" for a setting that `row` refuses. */
+void kafka_key_explain_refusal(const struct kafka_key *row, const char *key, struct str value,
+                               struct buf *out);
+
 /* Whether AlterConfigs must reject a key that is no option. */
 bool kafka_key_is_static(const char *key);
 

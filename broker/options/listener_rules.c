@@ -1,5 +1,6 @@
 #include "broker/options/listener_rules.h"
 
+#include "broker/options/cluster_options.h"
 #include "broker/options/listener_options.h"
 
 #include <ctype.h>
@@ -78,6 +79,21 @@ static enum pst_status check_connections(const struct broker_options *options, s
 
 /* ---- all ---- */
 
+/* The connection to a cluster's controllers counts as a listener. */
+static bool any_listener_uses_tls(const struct broker_options *options,
+                                  const struct listener_addresses *listeners)
+{
+    struct listener_addresses all;
+
+    if (options_join_cluster(options) && listeners_with_controllers(options, &all))
+        listeners = &all;
+    for (unsigned i = 0; i < listeners->count; i++) {
+        if (listeners->at[i].protocol == LISTENER_SSL || listeners->at[i].protocol == LISTENER_SASL_SSL)
+            return true;
+    }
+    return false;
+}
+
 enum pst_status listener_rules_check(const struct broker_options *options,
                                      const struct listener_addresses *listeners, struct buf *reason)
 {
@@ -86,6 +102,8 @@ enum pst_status listener_rules_check(const struct broker_options *options,
 
     for (unsigned i = 0; i < listeners->count; i++)
         asks = asks || listener_has_sasl(&listeners->at[i]);
+    if (status == PST_OK)
+        status = options_check_ignored(options, any_listener_uses_tls(options, listeners), reason);
     if (status == PST_OK && asks)
         status = check_delay(options, reason);
     return status == PST_OK ? check_inter_broker_mechanism(options, listeners, reason) : status;

@@ -96,6 +96,10 @@ int64_t options_unit_factor(struct str key);
 bool options_is_known(const char *key);
 /* Whether a key that has no row, also one of a listener, restricts clients with this value. */
 bool options_is_refused(const char *key, struct str value);
+/* Refuses the settings whose verdict depends on other options (enum kafka_key_condition).  Returns
+ * PST_INVALID, with "key=value: what is wrong" appended to `reason`. */
+MUST_CHECK enum pst_status options_check_ignored(const struct broker_options *options, bool uses_tls,
+                                                 struct buf *reason);
 bool options_is_set(const struct broker_options *options, const struct option_row *row);
 /* The sample configuration file. */
 void options_write_sample(struct buf *out);

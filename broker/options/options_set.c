@@ -118,6 +118,25 @@ bool options_is_refused(const char *key, struct str value)
     return verdict != NULL && kafka_key_refuses(verdict, option_trim(value));
 }
 
+enum pst_status options_check_ignored(const struct broker_options *options, bool uses_tls, struct buf *reason)
+{
+    for (unsigned i = 0; i < options->written_count; i++) {
+        const struct written_text *setting = &options->written[i];
+        const struct kafka_key *row = find_verdict(setting->key);
+        struct str value = option_trim(str_of(setting->text));
+
+        if (row == NULL || !kafka_key_refuses(row, value))
+            continue;
+        if ((row->condition == KAFKA_KEY_WITH_TLS && uses_tls) ||
+            (row->condition == KAFKA_KEY_WITHOUT_LISTENERS &&
+             !options_is_set(options, options_find("listeners")))) {
+            kafka_key_explain_refusal(row, setting->key, value, reason);
+            return PST_INVALID;
+        }
+    }
+    return PST_OK;
+}
+
 /* A few options are kept only so that DescribeConfigs can show them. */
 static void report_unused_option(const struct broker_options *options, const struct option_row *row,
                                  const struct option_source *source, struct buf *messages)
@@ -296,6 +315,9 @@ enum pst_status options_set(struct broker_options *options, const char *key, con
     if (strcmp(key, "zookeeper.connect") == 0)
         options->names_zookeeper = option_trim(source.text).length > 0;
     verdict = find_verdict(key);
+    if (verdict != NULL && verdict->condition != KAFKA_KEY_ALWAYS &&
+        options_keep_written(options, key, value) != PST_OK)
+        return PST_NOMEM;
     if (verdict != NULL)
         return kafka_key_report(verdict, key, option_trim(source.text), where, messages);
     warn_unknown(key, where, messages);

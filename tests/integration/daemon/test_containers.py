@@ -186,7 +186,6 @@ def several_nodes_never_start_as_separate_clusters():
     for variables in (dict(both, KAFKA_CONTROLLER_QUORUM_VOTERS="1@a:9093,2@b:9093"),
                       dict(both, KAFKA_CONTROLLER_QUORUM_VOTERS="1@a:9093", KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS="a:9093,b:9093"),
                       dict(both, KAFKA_INITIAL_CONTROLLERS="1@a:9093:x,2@b:9093:y"),
-                      {"KAFKA_ZOOKEEPER_CONNECT": "z:2181", "KAFKA_BROKER_ID": "2"},
                       {"KAFKA_ZOOKEEPER_CONNECT": "z:2181", "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR": "3"}):
         Container(**variables).is_refused("would start a separate cluster")
     assert Container(KAFKA_ZOOKEEPER_CONNECT="z:2181", KAFKA_BROKER_ID="1").check().returncode == 0

@@ -36,8 +36,7 @@ KAFKA_ZOOKEEPER_TLS_TYPE KAFKA_ZOOKEEPER_TLS_VERIFY_HOSTNAME KAFKA_ZOOKEEPER_USE
 
 MUST_BE_REFUSED = """
 alter.config.policy.class.name client.quota.callback.class controller.quorum.auto.join.enable create.topic.policy.class.name
-principal.builder.class sasl.oauthbearer.jwt.validator.class security.providers ssl.engine.factory.class ssl.keymanager.algorithm
-ssl.provider ssl.trustmanager.algorithm""".split()
+principal.builder.class sasl.oauthbearer.jwt.validator.class ssl.engine.factory.class""".split()
 
 
 def daemon(*arguments, **variables):
@@ -84,7 +83,7 @@ def table(verdicts):
 def what_restricts_clients_is_refused():
     verdicts = verdicts_of_settings(KAFKA_4)
     assert sorted(key for key, (level, _) in verdicts.items() if level == "error") == MUST_BE_REFUSED
-    for key in ("ssl.trustmanager.algorithm", "listener.name.a.ssl.trustmanager.algorithm",
+    for key in ("ssl.engine.factory.class", "listener.name.a.ssl.engine.factory.class",
                 "listener.name.remote.principal.builder.class", "listener.name.a.oauthbearer.sasl.oauthbearer.jwt.validator.class"):
         assert daemon("--check-config", "--set", key + "=other").returncode == 2, key
     assert daemon("--check-config", "--set", "ssl.trustmanager.algorithm=PKIX").stderr == ""
@@ -151,5 +150,33 @@ def the_metadata_log_gets_a_snapshot_at_the_configured_size():
     broker.stop()
 
 
+def a_setting_is_refused_only_where_it_would_apply():
+    def check(*settings):
+        result = daemon("--check-config", *[word for setting in settings for word in ("--set", setting)])
+        return result.returncode, result.stderr
+
+    tls = ("listeners=SSL://127.0.0.1:0", "ssl.keystore.location=tests/vectors/tls/ec-key.p12", "ssl.keystore.password=store-secret")
+    controllers = ("process.roles=broker", "controller.quorum.bootstrap.servers=127.0.0.1:9",
+                   "listener.security.protocol.map=CONTROLLER:SSL")
+    for key in ("security.providers", "ssl.provider", "ssl.keymanager.algorithm", "ssl.trustmanager.algorithm",
+                "listener.name.ssl.ssl.provider"):
+        status, said = check(key + "=other")
+        assert status == 0 and "warning: --set: %s has no effect" % key in said, said
+        for settings in (tls, controllers):
+            status, said = check(key + "=other", *settings)
+            assert status == 2 and "error: %s=other" % key in said, said
+        assert check(key + "=other", *tls, key + "=")[0] == 0
+    assert check("host.name=127.0.0.2")[0] == 2 and check("host.name=127.0.0.2", "listeners=PLAINTEXT://127.0.0.1:0")[0] == 0
+
+    zookeeper = ("zookeeper.connect=127.0.0.1:9", "log.dirs=" + os.path.join(TMP, "zookeeper"))
+    status, said = check(*zookeeper, "broker.id=2")
+    assert status == 0 and "warning: node.id=2" in said, said
+    assert check(*zookeeper, "default.replication.factor=3")[0] == 2
+    Broker("zookeeper", ["penstock.http.listener="]).start().stop()
+    status, said = check(*zookeeper, "default.replication.factor=3")
+    assert status == 0 and "a separate cluster" in said, said
+
+
 run(what_restricts_clients_is_refused, obeyed_variables_are_known, every_name_has_the_verdict_that_the_manual_gives,
-    a_security_setting_in_the_metadata_is_not_dropped, the_metadata_log_gets_a_snapshot_at_the_configured_size)
+    a_security_setting_in_the_metadata_is_not_dropped, the_metadata_log_gets_a_snapshot_at_the_configured_size,
+    a_setting_is_refused_only_where_it_would_apply)
