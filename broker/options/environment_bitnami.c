@@ -184,16 +184,23 @@ static const char *get_either(const struct environment *environment, const char 
     return value != NULL ? value : "";
 }
 
+static void find_client_lists(const struct environment *environment, const char **ret_names,
+                              const char **ret_passwords)
+{
+    *ret_names = get_either(environment, "KAFKA_BROKER_USER", "KAFKA_CLIENT_USERS");
+    *ret_passwords = get_either(environment, "KAFKA_BROKER_PASSWORD", "KAFKA_CLIENT_PASSWORDS");
+    if ((*ret_names)[0] == '\0' && (*ret_passwords)[0] != '\0')
+        *ret_names = "user";
+}
+
 static struct bitnami_users read_clients(struct environment *environment)
 {
-    const char *names = get_either(environment, "KAFKA_BROKER_USER", "KAFKA_CLIENT_USERS");
-    const char *passwords = get_either(environment, "KAFKA_BROKER_PASSWORD", "KAFKA_CLIENT_PASSWORDS");
+    const char *names, *passwords;
     struct bitnami_users users = {"", ""};
     struct str password;
     struct str name;
 
-    if (names[0] == '\0' && passwords[0] != '\0')
-        names = "user";
+    find_client_lists(environment, &names, &passwords);
     for (;;) {
         bool has_name = next_list_word(&names, &name);
 
@@ -233,6 +240,28 @@ static struct node_account find_node_account(struct environment *environment, co
                                      : NULL};
 }
 
+/* Whether a client has the name of the node's account.  Refuses two passwords for that name: one would
+ * replace the other, or the client would get the node's permissions. */
+static bool shares_name_with_client(struct environment *environment, struct node_account account,
+                                    const char *variable)
+{
+    const char *names, *passwords;
+    struct str name, password;
+
+    find_client_lists(environment, &names, &passwords);
+    while (next_list_word(&names, &name) && next_list_word(&passwords, &password)) {
+        if (!str_equal_text(name, account.user))
+            continue;
+        if (!str_equal_text(password, account.password))
+            environment_refuse(environment, variable,
+                               "this node and a client are both named %s, with two different passwords. Set "
+                               "this variable or KAFKA_CLIENT_USERS to another name",
+                               account.user);
+        return true;
+    }
+    return false;
+}
+
 static void apply_users(struct environment *environment, const struct listener_address *listener,
                         struct bitnami_users *users)
 {
@@ -245,11 +274,14 @@ static void apply_users(struct environment *environment, const struct listener_a
     if (account.password != NULL) {
         struct str user = str_of(account.user);
         struct str password = str_of(account.password);
+        bool is_client = shares_name_with_client(
+            environment, account, is_controller ? "KAFKA_CONTROLLER_USER" : "KAFKA_INTER_BROKER_USER");
 
         login = with_option(environment, login, "", STR_LITERAL("username"), user);
         login = with_option(environment, login, "", STR_LITERAL("password"), password);
         plain = with_option(environment, plain, "user_", user, password);
-        if (!is_controller && strncmp(options->sasl_mechanism_inter_broker_protocol, "SCRAM", 5) == 0)
+        if (!is_controller && !is_client &&
+            strncmp(options->sasl_mechanism_inter_broker_protocol, "SCRAM", 5) == 0)
             users->scram = with_option(environment, users->scram, "", user, password);
         for (int bits = 256; bits <= 512; bits *= 2)
             set_of_listener_by_default(

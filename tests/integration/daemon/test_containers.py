@@ -265,10 +265,20 @@ def only_bitnamis_key_stores_require_client_certificates():
         container.stop()
 
 
+def a_node_and_a_client_cannot_share_a_name_with_two_passwords():
+    variables = {"KAFKA_CFG_LISTENERS": "INTERNAL://127.0.0.1:0", "KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP": "INTERNAL:SASL_PLAINTEXT",
+                 "KAFKA_CFG_SASL_MECHANISM_INTER_BROKER_PROTOCOL": "SCRAM-SHA-256", "KAFKA_CLIENT_PASSWORDS": "hush1"}
+    assert "hush" not in Container(KAFKA_INTER_BROKER_PASSWORD="hush2", **variables).is_refused("two different passwords")
+    container = Container(KAFKA_INTER_BROKER_PASSWORD="hush1", **variables).start()
+    assert container.logs_in("user", "hush1") and container.logs_in("user", "hush1", "SCRAM-SHA-256")
+    container.stop()
+
+
 run(a_jaas_file_gives_each_listener_its_users, apaches_file_names_and_credentials_open_the_stores,
     bitnamis_users_log_in_with_every_mechanism, bitnamis_certificates_are_found_and_clients_need_one,
     a_mounted_file_is_read_and_variables_override_it, data_of_another_image_are_found_and_keep_their_cluster_id,
     several_nodes_never_start_as_separate_clusters, metadata_log_dir_holds_the_metadata,
     an_upgrade_keeps_the_data_in_the_images_directory,
     a_stale_metadata_log_is_not_used_while_a_directory_is_offline,
-    only_bitnamis_key_stores_require_client_certificates)
+    only_bitnamis_key_stores_require_client_certificates,
+    a_node_and_a_client_cannot_share_a_name_with_two_passwords)
