@@ -203,10 +203,25 @@ static void warn_of_open_listener(const struct broker_options *options,
     }
 }
 
+static void warn_of_http_authentication(const struct broker_options *options,
+                                        const struct listener_addresses *listeners, struct buf *messages)
+{
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < listeners->count; i++)
+        count += !listener_is_anonymous(options, &listeners->at[i]);
+    if (count > 1 && options->http_listener[0] != '\0' && options->http_auth_listener[0] == '\0')
+        buf_append_text(
+            messages,
+            "warning: penstock.http.auth.listener is not set, and several listeners authenticate their "
+            "clients. Set it to the listener whose credentials the HTTP port should accept\n");
+}
+
 void listener_rules_warn(const struct broker_options *options, const struct listener_addresses *listeners,
                          struct buf *messages)
 {
     warn_of_controllers(options, listeners, messages);
     warn_of_open_listener(options, listeners, messages);
     warn_of_strangers(options, listeners, messages);
+    warn_of_http_authentication(options, listeners, messages);
 }

@@ -116,17 +116,18 @@ static struct principal *principal_of(struct str user, struct str host)
     return login_may_be_called(user) ? principal_new(STR_LITERAL("User"), user, host) : NULL;
 }
 
-/* Higher is better: a listener that authenticates, one that other machines reach, one that is for clients
- * rather than brokers, one that works without HTTPS. */
+/* Higher is better.  In order of weight, a listener authenticates its clients, is not SSL (so that adding a
+ * listener for client certificates does not lock out scrapers with passwords), is not bound to loopback, and
+ * is not the inter-broker listener. */
 static unsigned http_rank(const struct broker_options *options, const struct listener_addresses *listeners,
                           unsigned index)
 {
     const struct listener_address *listener = &listeners->at[index];
 
     return (listener_is_anonymous(options, listener) ? 0 : 8u) +
-           (listener_host_is_loopback(listener->host) ? 0 : 4u) +
-           (listeners_find_inter_broker(options, listeners) == (int)index ? 0 : 2u) +
-           (listener->protocol == LISTENER_SSL ? 0 : 1u);
+           (listener->protocol == LISTENER_SSL ? 0 : 4u) +
+           (listener_host_is_loopback(listener->host) ? 0 : 2u) +
+           (listeners_find_inter_broker(options, listeners) == (int)index ? 0 : 1u);
 }
 
 enum pst_status logins_http_listener(const struct broker_options *options,

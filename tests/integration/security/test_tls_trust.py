@@ -253,6 +253,19 @@ def a_refused_key_does_not_hold_back_the_trust_store_or_the_crls():
     broker.stop()
 
 
+def a_certificate_listener_does_not_take_over_http_authentication():
+    settings = ["listeners=SSL://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "inter.broker.listener.name=SASL_PLAINTEXT",
+                "sasl.enabled.mechanisms=SCRAM-SHA-256", "ssl.client.auth=required", store("keystore", "server.pem"),
+                store("truststore", "clients.crt"), "penstock.http.listener=127.0.0.1:0"]
+    broker = Broker("http", settings).start()
+    wait_for(lambda: "http.authentication" in broker.text(), "the choice of a listener")
+    assert re.search(r"http.authentication .*listener=SASL_PLAINTEXT", broker.text()), broker.text()
+    assert "warning: penstock.http.auth.listener" in broker.text(), broker.text()
+    broker.stop()
+    for setting in ("penstock.http.auth.listener=SSL", "penstock.http.listener="):
+        assert "warning: penstock.http.auth.listener" not in check_config(*settings, setting).stderr
+
+
 certify("ca", days=60)
 certify("clients")
 certify("middle", "clients", extension="basicConstraints=critical,CA:true")
@@ -261,4 +274,5 @@ for who, signer in (("server", "ca"), ("alice", "clients"), ("bob", "clients"), 
 run(separate_pem_files_are_watched, revoked_clients_are_refused, the_client_refuses_a_revoked_broker,
     metrics_tell_when_certificates_expire, the_key_fits_the_name_and_the_algorithm,
     a_client_picks_the_key_that_the_broker_trusts, the_check_refuses_what_cannot_work, a_reload_names_what_needs_a_restart,
-    a_refused_key_does_not_hold_back_the_trust_store_or_the_crls)
+    a_refused_key_does_not_hold_back_the_trust_store_or_the_crls,
+    a_certificate_listener_does_not_take_over_http_authentication)
