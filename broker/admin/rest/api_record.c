@@ -35,7 +35,7 @@ static enum pst_status find_in_batch(struct http_call *call, const struct record
                                        .record = &record,
                                        .state = scan->state,
                                        .bytes_max = SHOWN_BYTES,
-                                       .hidden = !call->admin->api->options->http_records});
+                                       .hidden = !OPTION_NOW(call->options, http_records)});
     record_walker_close(walker);
     return status;
 }
@@ -148,7 +148,7 @@ void answer_record(struct http_call *call)
 /* Somebody's bytes must not become a page of ours. */
 static void put_part(struct http_call *call, struct str bytes, const char *name)
 {
-    if (!call->admin->api->options->http_records) {
+    if (!OPTION_NOW(call->options, http_records)) {
         http_problem(call, 403, NULL, NULL, "penstock.http.records=false hides what records hold");
         return;
     }

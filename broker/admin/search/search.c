@@ -60,7 +60,7 @@ void search_put_record(const struct search *search, const struct search_source *
                                      .record = record,
                                      .state = source->state,
                                      .bytes_max = search->bytes_max,
-                                     .hidden = !search->call->admin->api->options->http_records};
+                                     .hidden = !OPTION_NOW(search->call->options, http_records)};
 
     json_open(to, NULL, '{');
     json_open(to, "record", '{');
