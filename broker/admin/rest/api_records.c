@@ -7,6 +7,7 @@
 #include "broker/http/api_read.h"
 #include "broker/http/context.h"
 #include "broker/metadata/image/image.h"
+#include "broker/options/options.h"
 #include "broker/partition/registry.h"
 #include "broker/request/env.h"
 
@@ -224,11 +225,17 @@ static bool read_places(struct search *search)
 static bool read_filter(struct search *search)
 {
     char reason[FILTER_REASON_BYTES] = "out of memory";
+    bool is_valid = record_filter_read(&search->call->query, &search->filter, reason) == PST_OK;
 
-    if (record_filter_read(&search->call->query, &search->filter, reason) == PST_OK)
+    if (is_valid &&
+        (record_filter_is_empty(&search->filter) || OPTION_NOW(search->call->options, http_records)))
         return true;
     record_filter_free(&search->filter);
-    http_problem(search->call, 400, NULL, NULL, "%s", reason);
+    if (is_valid)
+        http_problem(search->call, 403, NULL, NULL,
+                     "records cannot be filtered, because penstock.http.records=false hides their contents");
+    else
+        http_problem(search->call, 400, NULL, NULL, "%s", reason);
     return false;
 }
 

@@ -164,6 +164,8 @@ static void check_access(struct search *search)
         api_audit_refusal(call, ACL_READ, ACL_TOPIC, search->topic);
         search->denied = true;
     }
+    if (!record_filter_is_empty(&search->filter) && !OPTION_NOW(call->options, http_records))
+        search->denied = true;
     if (!search->denied && now_us - search->login_checked_us >= LOGIN_CHECK_US) {
         search->login_checked_us = now_us;
         search->denied = !http_login_is_still_valid(call);

@@ -71,8 +71,20 @@ def transactions_that_hide_records_are_named():
     assert broker.ask("GET", "/topics/held/records?isolation=none")[0] == 400
 
 
+def hidden_records_cannot_be_filtered():
+    hidden = HttpBroker("hidden", ["penstock.http.records=false"]).start()
+    writer = hidden.client()
+    assert writer.create_topic("t")[0] == 0 and writer.produce("t", batch(VALUES)) == (0, 0)
+    for query in ("key=k", "value=ERROR", "match=regex&value=E", "header=h", "path=%24.level&equals=ERROR"):
+        status, problem = hidden.ask("GET", "/topics/t/records?" + query)
+        assert status == 403 and "penstock.http.records" in problem["detail"], (query, status)
+    assert hidden.get("/topics/t/records?value=")[0]["record"]["value"] == {"bytes": 8, "cut": True}
+    hidden.stop()
+
+
 broker = HttpBroker("search", ["transaction.state.log.num.partitions=1"]).start()
 client = broker.client()
 assert client.create_topic("t")[0] == 0 and client.produce("t", batch(VALUES)) == (0, 0)
 run(patterns_match_in_any_bytes, text_is_found_behind_json_escapes, paths_reach_into_arrays_and_behind_prefixes,
-    records_that_cannot_be_searched_are_counted, a_number_is_not_taken_for_a_schema, transactions_that_hide_records_are_named)
+    records_that_cannot_be_searched_are_counted, a_number_is_not_taken_for_a_schema, transactions_that_hide_records_are_named,
+    hidden_records_cannot_be_filtered)
