@@ -97,7 +97,9 @@ static void with_record(struct http_call *call, record_fn fn)
     }
     record_scan_begin(&scan, partition, offset, offset + 1);
     scan.reads_uncommitted = uncommitted;
-    status = record_scan_next(&scan, &batch, &bytes);
+    do
+        status = record_scan_next(&scan, &batch, &bytes);
+    while (status == PST_AGAIN);
     if (status == PST_OK)
         status = find_in_batch(call, &scan, offset, &batch, bytes, fn);
     if (status != PST_OK)

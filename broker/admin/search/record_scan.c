@@ -205,12 +205,10 @@ enum pst_status record_scan_next(struct record_scan *scan, struct record_batch_i
         scan->offset = ret_info->last_offset + 1;
         if ((ret_info->attributes & RECORD_BATCH_CONTROL) != 0) {
             end_transaction(scan, ret_info);
-            continue;
+            return PST_AGAIN;
         }
         scan->state = state_of_batch(scan, ret_info);
-        if (scan->state == BATCH_COMMITTED || scan->reads_uncommitted) {
-            *ret_bytes = bytes;
-            return PST_OK;
-        }
+        *ret_bytes = bytes;
+        return scan->state == BATCH_COMMITTED || scan->reads_uncommitted ? PST_OK : PST_AGAIN;
     }
 }

@@ -51,9 +51,9 @@ bool record_scan_read_isolation(const struct http_query *query, bool *ret_uncomm
 void record_scan_begin(struct record_scan *scan, struct partition *partition, int64_t offset,
                        int64_t end_offset);
 void record_scan_end(struct record_scan *scan);
-/* The next batch with records for consumers, valid until the next call; scan->offset is after it.  PST_EOF:
- * there is none (yet); PST_OUT_OF_RANGE: the records are deleted; PST_CORRUPT, PST_IO, PST_OFFLINE,
- * PST_NOMEM. */
+/* The next batch with records for consumers, valid until the next call; scan->offset is after it.  PST_AGAIN:
+ * the batch in *ret_info, a marker or aborted, was skipped; PST_EOF: there is none (yet); PST_OUT_OF_RANGE:
+ * the records are deleted; PST_CORRUPT, PST_IO, PST_OFFLINE, PST_NOMEM. */
 MUST_CHECK enum pst_status record_scan_next(struct record_scan *scan, struct record_batch_info *ret_info,
                                             const uint8_t **ret_bytes);
 

@@ -297,7 +297,8 @@ static bool wait_for_quota(struct search *search)
     return search->reason == NULL;
 }
 
-/* The quota counts the batches that were searched, as it would for a consumer that does the same. */
+/* The quota counts the batches that were searched or skipped, as it would for a consumer that does the same.
+ */
 static bool read_piece(struct search *search, struct search_source *source, int64_t *offset, int64_t end,
                        search_fn fn)
 {
@@ -321,10 +322,12 @@ static bool read_piece(struct search *search, struct search_source *source, int6
     do {
         status = record_scan_next(&scan, &info, &bytes);
         source->state = scan.state;
-        if (status == PST_OK) {
+        if (status == PST_OK)
             goes_on = read_batch(search, source, offset, end, &info, bytes, fn);
+        else if (status == PST_AGAIN)
+            status = PST_OK;
+        if (status == PST_OK)
             searched_bytes += info.size_bytes;
-        }
         if (goes_on)
             *offset = scan.offset;
     } while (status == PST_OK && goes_on && scan.at < scan.bytes.length && searched_bytes <= burst_bytes);

@@ -82,9 +82,24 @@ def hidden_records_cannot_be_filtered():
     hidden.stop()
 
 
+def aborted_records_count_for_the_quota():
+    assert client.create_topic("aborted")[0] == 0
+    producer = Producer(broker.client(), "aborts")
+    for _ in range(6):
+        assert producer.send("aborted", [b"v" * 200_000])[0] == 0
+    assert producer.end(commit=False) == 0 and client.produce("aborted", batch([b"plain"]))[0] == 0
+    wait_for(lambda: offsets("aborted"), "the marker")
+    broker.cli("quotas", "set", "-u", "*", "consumer_byte_rate=1024")
+    stream = broker.send("/api/v1/topics/aborted/records?from=oldest")
+    assert "progress" in next_line(stream, "progress", "record", "end")  # the search waits inside the transaction
+    broker.cli("quotas", "set", "-u", "*", "consumer_byte_rate=100000000")
+    assert next_line(stream, "record", "end")["record"]["value"]["text"] == "plain"
+    assert next_line(stream, "record", "end")["end"]["reason"] == "end"
+
+
 broker = HttpBroker("search", ["transaction.state.log.num.partitions=1"]).start()
 client = broker.client()
 assert client.create_topic("t")[0] == 0 and client.produce("t", batch(VALUES)) == (0, 0)
 run(patterns_match_in_any_bytes, text_is_found_behind_json_escapes, paths_reach_into_arrays_and_behind_prefixes,
     records_that_cannot_be_searched_are_counted, a_number_is_not_taken_for_a_schema, transactions_that_hide_records_are_named,
-    hidden_records_cannot_be_filtered)
+    hidden_records_cannot_be_filtered, aborted_records_count_for_the_quota)
