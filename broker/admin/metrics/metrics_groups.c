@@ -89,19 +89,31 @@ static void write_lag_seconds(const struct group_look *look, struct buf *to)
 {
     const struct clock *clock = look->api->clock;
     int64_t end_us = clock_monotonic_us(clock) + AGES_US_MAX;
+    struct buf complete;
 
+    buf_init(&complete, to->length_max);
+    metric_family(&complete, "penstock_group_lag_complete", "gauge",
+                  "1 if the lag in records and in seconds covers every partition; 0 if either is a lower "
+                  "bound or absent.");
     metric_family(to, "penstock_group_lag_seconds", "gauge",
-                  "Age of the oldest unread record in any partition.");
+                  "Age of the oldest unread record in any partition; see penstock_group_lag_complete.");
     for (const struct seen_group *group = look->first; group != NULL; group = group->next) {
         for (uint32_t i = 0; i < group->topic_count; i++) {
-            int64_t age_ms = group_places_age(look->api, &group->topics[i].places, end_us).oldest_ms;
+            const struct group_places *places = &group->topics[i].places;
+            struct group_age age = group_places_age(look->api, places, end_us);
 
-            if (age_ms < 0)
+            begin_group_topic(&complete, "penstock_group_lag_complete", group, &group->topics[i]);
+            metric_value(&complete,
+                         age.is_complete && places->total.unknown == 0 && places->total.records >= 0);
+            if (age.oldest_ms < 0)
                 continue;
             begin_group_topic(to, "penstock_group_lag_seconds", group, &group->topics[i]);
-            metric_value_seconds(to, age_ms * 1000);
+            metric_value_seconds(to, age.oldest_ms * 1000);
         }
     }
+    if (complete.status == PST_OK)
+        buf_append_str(to, buf_view(&complete));
+    buf_free(&complete);
 }
 
 void metrics_write_groups(const struct group_look *look, struct buf *to)

@@ -85,6 +85,17 @@ def lag_in_seconds_is_the_oldest_of_all_partitions():
     assert metric("group_lag_seconds", group="slow", topic="stuck") >= 7200
 
 
+def a_partial_lag_is_marked_as_a_lower_bound():
+    assert client.create_topic("timeless", 2)[0] == 0
+    for partition, timestamp in enumerate((int(time.time() * 1000) - HOUR_MS, -1)):  # -1: the age is unknown
+        assert client.produce("timeless", batch([b"v"], timestamp), partition)[0] == 0
+    for committed, complete in ((0, 0), (1, 1)):
+        assert coordinator("partly").commit("partly", {("timeless", 0): 0, ("timeless", 1): committed}) == 0
+        assert broker.get("/groups/partly")["lag_s_complete"] == complete
+        assert metric("group_lag_seconds", group="partly", topic="timeless") >= 3600
+        assert metric("group_lag_complete", group="partly", topic="timeless") == complete
+
+
 def deleted_records_are_no_lag():
     fill("trimmed", 100)
     assert coordinator("late").commit("late", {("trimmed", 0): 10}) == 0
@@ -178,6 +189,7 @@ SETTINGS = ["group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=
 broker = HttpBroker("lag", SETTINGS).start()
 client = broker.client()
 run(a_group_without_commits_is_not_keeping_up, a_transaction_marker_is_no_lag, lag_in_seconds_is_the_oldest_of_all_partitions,
+    a_partial_lag_is_marked_as_a_lower_bound,
     deleted_records_are_no_lag, resets_follow_one_rule, offset_files_of_kafka_and_of_spreadsheets_are_read,
     names_cannot_control_the_terminal, partitions_report_their_leader, damage_is_a_problem_until_it_is_deleted,
     what_a_user_may_not_see_is_neither_shown_nor_called_well)
