@@ -48,7 +48,7 @@ bool api_flag(const struct http_call *call, const char *name)
 
 struct json_reader api_body(const struct http_call *call)
 {
-    return json_reader_of((char *)(uintptr_t)call->body.at, call->body.length); /* ours, in the arena */
+    return json_reader_of((char *)(uintptr_t)call->body.at, call->body.length); /* the call's own copy */
 }
 
 void api_body_unknown(struct json_reader *reader)

@@ -43,8 +43,15 @@ static const struct {
 
 /* ---- the life of a request ---- */
 
+static void free_request_body(struct http_call *call)
+{
+    free((void *)(uintptr_t)call->body.at);
+    call->body = str_null();
+}
+
 void http_exchange_free(struct http_exchange *exchange)
 {
+    free_request_body(&exchange->call);
     if (exchange->late_event != NULL) {
         event_free(exchange->late_event);
         list_remove(&exchange->late_link);
@@ -63,6 +70,7 @@ static struct bufferevent *socket_of(struct evhttp_request *request)
 
 void http_exchange_handled(struct http_exchange *exchange)
 {
+    free_request_body(&exchange->call);
     if (exchange->pool != NULL)
         exchange->pool->requests--;
     exchange->pool = NULL;
@@ -269,12 +277,17 @@ static bool copy_body(struct http_exchange *exchange)
 {
     struct evbuffer *input = evhttp_request_get_input_buffer(exchange->request);
     size_t length = evbuffer_get_length(input);
-    char *body = arena_alloc(exchange->call.arena, length + 1);
+    char *body;
 
-    if (body == NULL || evbuffer_remove(input, body, length) != (ev_ssize_t)length)
+    if (exchange->call.route->method == HTTP_GET)
+        return true;
+    body = malloc(length + 1);
+    if (body == NULL)
+        return false;
+    exchange->call.body = str_of_bytes(body, length);
+    if (evbuffer_remove(input, body, length) != (ev_ssize_t)length)
         return false;
     body[length] = '\0';
-    exchange->call.body = str_of_bytes(body, length);
     return true;
 }
 
