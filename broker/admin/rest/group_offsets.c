@@ -130,6 +130,7 @@ bool group_places_read(struct http_call *call, const struct str *groups, int32_t
 {
     const struct metadata_image *image = api_image(call);
     struct leader_offsets offsets;
+    int64_t deadline_us;
 
     if (image == NULL)
         return false;
@@ -144,7 +145,8 @@ bool group_places_read(struct http_call *call, const struct str *groups, int32_t
     for (int32_t i = 0; i < count; i++)
         group_places_measure(&ret[i], &offsets);
     leader_offsets_end(&offsets);
+    deadline_us = clock_monotonic_us(call->admin->api->clock) + AGES_US_MAX;
     for (int32_t i = 0; i < count; i++)
-        group_places_sum(call->admin->api, &ret[i]);
+        group_places_sum(call->admin->api, &ret[i], deadline_us);
     return true;
 }

@@ -79,13 +79,13 @@ void group_places_measure(struct group_places *places, struct leader_offsets *of
 }
 
 /* Applications commit the last record's offset + 1, which is where the marker of its transaction lies. */
-static bool has_only_markers(const struct api_env *api, const struct group_place *place)
+static bool has_only_markers(const struct api_env *api, const struct group_place *place, int64_t deadline_us)
 {
     int64_t lag = consumer_lag(place->offsets);
     struct partition *partition;
     struct next_record next;
 
-    if (lag <= 0 || lag > MARKERS_SKIPPED_MAX ||
+    if (lag <= 0 || lag > MARKERS_SKIPPED_MAX || clock_monotonic_us(api->clock) >= deadline_us ||
         registry_find(api->registry, place->topic, place->partition, &partition) != PST_OK)
         return false;
     next = record_find_next(partition, consumer_first_unread(place->offsets), place->offsets.end);
@@ -107,14 +107,14 @@ int64_t group_place_lag(const struct group_place *place)
     return consumer_lag(without_markers(place));
 }
 
-void group_places_sum(const struct api_env *api, struct group_places *places)
+void group_places_sum(const struct api_env *api, struct group_places *places, int64_t deadline_us)
 {
     places->total = LAG_TOTAL_INIT;
     places->total.unknown = places->error != KAFKA_NONE;
     for (int32_t i = 0; i < places->count; i++) {
         struct group_place *place = &places->at[i];
 
-        place->has_only_markers = has_only_markers(api, place);
+        place->has_only_markers = has_only_markers(api, place, deadline_us);
         if (!place->is_left)
             lag_total_add(&places->total, without_markers(place));
     }

@@ -32,8 +32,8 @@ bool group_places_add_assigned(struct group_places *places, const struct partiti
                                const struct metadata_image *image, struct arena *arena);
 /* The range of each partition: it is filled in when `offsets` has ended. */
 void group_places_measure(struct group_places *places, struct leader_offsets *offsets);
-/* After that: `has_only_markers` and `total`. */
-void group_places_sum(const struct api_env *api, struct group_places *places);
+/* After that: `has_only_markers` and `total`.  After deadline_us (monotonic) markers count as lag. */
+void group_places_sum(const struct api_env *api, struct group_places *places, int64_t deadline_us);
 /* Records; -1: unknown. */
 int64_t group_place_lag(const struct group_place *place);
 /* The age of the first record that the group has not read; 0: it has read all; -1: unknown, as where the

@@ -107,6 +107,7 @@ static bool add_assigned_topics(const struct group_look *look, struct seen_group
 static void measure_groups(const struct group_look *look)
 {
     struct leader_offsets offsets;
+    int64_t deadline_us;
 
     leader_offsets_begin(&offsets, look->api);
     for (struct seen_group *group = look->first; group != NULL; group = group->next) {
@@ -114,9 +115,10 @@ static void measure_groups(const struct group_look *look)
             group_places_measure(&group->topics[i].places, &offsets);
     }
     leader_offsets_end(&offsets);
+    deadline_us = clock_monotonic_us(look->api->clock) + AGES_US_MAX;
     for (struct seen_group *group = look->first; group != NULL; group = group->next) {
         for (uint32_t i = 0; i < group->topic_count; i++)
-            group_places_sum(look->api, &group->topics[i].places);
+            group_places_sum(look->api, &group->topics[i].places, deadline_us);
     }
 }
 
