@@ -1,4 +1,4 @@
-/* Every path of the HTTP server. */
+/* The routing table of the HTTP server. */
 #ifndef PENSTOCK_BROKER_ADMIN_ROUTES_H
 #define PENSTOCK_BROKER_ADMIN_ROUTES_H
 

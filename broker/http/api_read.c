@@ -48,7 +48,8 @@ bool api_flag(const struct http_call *call, const char *name)
 
 struct json_reader api_body(const struct http_call *call)
 {
-    return json_reader_of((char *)(uintptr_t)call->body.at, call->body.length); /* the call's own copy */
+    /* the call's own, writable copy */
+    return json_reader_of((char *)(uintptr_t)call->body.at, call->body.length);
 }
 
 void api_body_unknown(struct json_reader *reader)
@@ -159,7 +160,7 @@ bool api_require_cluster(struct http_call *call, enum acl_operation operation)
 
 /* ---- lists ---- */
 
-/* What `next` said: the name, with its rank and a blank before it where items have ranks. */
+/* Parses the previous page's `next`: "NAME", or "RANK NAME" in a ranked list. */
 static bool read_after(struct api_list *list, struct str text)
 {
     const char *blank = list->ranked ? memchr(text.at, ' ', text.length) : NULL;
@@ -260,7 +261,8 @@ static void swap_items(struct api_item *one, struct api_item *other)
     *other = kept;
 }
 
-/* Brings the first `wanted` of them to the front, in no order: sorting all would take most of the time. */
+/* Quickselect: moves the first `wanted` items to the front, unsorted. A full sort would take most of the
+ * request's time. */
 static void select_first(struct api_item *items, size_t count, size_t wanted)
 {
     while (wanted > 0 && wanted < count) {
@@ -284,7 +286,7 @@ static void select_first(struct api_item *items, size_t count, size_t wanted)
 
 void api_list_cut(struct api_list *list)
 {
-    size_t left = 0; /* from this page on */
+    size_t left = 0; /* items on this page and the following ones */
 
     for (size_t i = 0; i < list->count; i++) {
         if (!list->continued || compare_listed(&list->items[i], &list->after) > 0)

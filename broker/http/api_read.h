@@ -1,6 +1,7 @@
-/* What handlers of the JSON API have in common: parameters, permissions, and lists that are read by the page.
+/* Helpers for the handlers of the JSON API: parameters, bodies, permissions and paged lists.
  *
- * Thread: the handler's.  Where a function returns false the call has ended, with a problem that says why. */
+ * Thread: the handler's. Unless its comment says otherwise, a function that returns false has ended the
+ * call with an error response. */
 #ifndef PENSTOCK_BROKER_HTTP_API_READ_H
 #define PENSTOCK_BROKER_HTTP_API_READ_H
 
@@ -18,54 +19,56 @@ struct metadata_image;
 
 /* ---- parameters ---- */
 
-/* A whole number from the query; `initial` where it is not there or empty. */
+/* Reads an integer from the query. Uses `initial` if the parameter is missing or empty. */
 bool api_number(struct http_call *call, const char *name, int64_t initial, int64_t min, int64_t max,
                 int64_t *ret);
-/* Of a segment of the path: 404 where it is no number. */
+/* Reads an integer from a path segment. Responds with 404 if it is not a number from 0 to `max`. */
 bool api_segment_number(struct http_call *call, unsigned index, int64_t max, int64_t *ret);
-/* Whether the query has the name with 1 or true. */
+/* Returns whether the query parameter is "1" or "true". Never ends the call. */
 bool api_flag(const struct http_call *call, const char *name);
 
-/* ---- bodies: an object, read with common/text/json_reader.h ---- */
+/* ---- request bodies: a JSON object, read with common/text/json_reader.h ---- */
 
 struct json_reader api_body(const struct http_call *call);
-/* 400 where something was met that is not expected there. */
+/* Responds with 400 if the reader has failed, or if more input follows the object. */
 bool api_body_end(struct http_call *call, struct json_reader *reader);
-/* The whole body where it has one member, a text; `missing` says what it is for. */
+/* Reads a body that has a single string field. `missing` is the error message if the field is absent. */
 bool api_body_text(struct http_call *call, const char *member, const char *missing, struct str *ret);
-/* Notes it, for a name that the object does not have. */
+/* Makes the reader fail because of an unknown field. */
 void api_body_unknown(struct json_reader *reader);
 
-/* The newest state of the cluster, valid until the call has ended.  NULL: out of memory, and it has. */
+/* Returns the current metadata image, which stays valid until the call ends. Returns NULL, and ends the
+ * call, if out of memory. */
 const struct metadata_image *api_image(struct http_call *call);
 
-/* In a cluster, a change reaches this broker's metadata a moment after the controller has confirmed it. Waits
- * for up to API_CHANGE_WAIT_MS until `is_visible` says that it has; false: it has not.  Never ends the call.
- */
+/* In a cluster, a change reaches this broker's metadata shortly after the controller has confirmed it.
+ * Waits for up to API_CHANGE_WAIT_MS until `is_visible` returns true, and returns false if it does not.
+ * Never ends the call. */
 #define API_CHANGE_WAIT_MS 5000
 bool api_await_change(const struct http_call *call,
                       bool (*is_visible)(const struct metadata_image *image, const void *arg),
                       const void *arg);
 
-/* ---- permissions: those of Kafka's clients ---- */
+/* ---- permissions: the same ACLs as for Kafka clients ---- */
 
-/* For what is left out of an answer. */
+/* Checks a permission without ending the call or writing an audit line. Use it to filter a response. */
 bool api_may(const struct http_call *call, enum acl_operation operation, enum acl_resource resource,
              struct str name);
-/* The cluster as a whole. */
+/* Like api_may, for the cluster resource. */
 bool api_may_cluster(const struct http_call *call, enum acl_operation operation);
-/* Writes the audit line for a refusal. */
+/* Writes the audit line for a denied operation. */
 void api_audit_refusal(const struct http_call *call, enum acl_operation operation, enum acl_resource resource,
                        struct str name);
-/* 403 and an audit line otherwise, whether there is such a thing or not. */
+/* Responds with 403 and writes an audit line if the operation is denied, whether or not the resource
+ * exists. */
 bool api_require(struct http_call *call, enum acl_operation operation, enum acl_resource resource,
                  struct str name);
 bool api_require_cluster(struct http_call *call, enum acl_operation operation);
 
-/* ---- lists ----
+/* ---- paged lists ----
  *
- * By rank, the largest first, then by name.  A page begins after the last item of the one before, wherever
- * that is by then, so nothing is missed or doubled when others come and go. */
+ * Items are sorted by descending rank, then by name. A page starts after the last item of the previous
+ * page, not at an index, so other items can come and go without any item being skipped or repeated. */
 
 struct api_item {
     int64_t rank;
@@ -75,13 +78,13 @@ struct api_item {
 
 struct api_list {
     struct api_item *items; /* in the call's arena */
-    size_t count;           /* of all that were added */
-    struct str find;        /* what the names must have in them; null: nothing */
-    size_t limit;           /* of a page */
-    /* after api_list_cut: the page */
+    size_t count;           /* all items that were added */
+    struct str find;        /* a substring that names must contain; null matches all */
+    size_t limit;           /* the page size */
+    /* the page, set by api_list_cut */
     const struct api_item *page;
     size_t page_count;
-    bool at_end; /* nothing comes after it */
+    bool at_end; /* this is the last page */
 
     /* private */
     size_t capacity;
@@ -90,20 +93,20 @@ struct api_list {
     struct api_item after;
 };
 
-/* From `find`, `limit` and `after`.  `ranked`: items have ranks, which are then part of `after`. */
+/* Reads the parameters `find`, `limit` and `after`. If `ranked`, `after` includes the item's rank. */
 bool api_list_begin(struct http_call *call, bool ranked, struct api_list *ret);
-/* Whether the name has what is looked for in it; upper and lower case are the same. */
+/* Returns whether the name contains `find`, ignoring case. Never ends the call. */
 bool api_list_wants(const struct api_list *list, struct str name);
-/* False: out of memory, and the call has not ended. */
+/* Returns false if out of memory, without ending the call. */
 bool api_list_add(struct http_call *call, struct api_list *list, int64_t rank, struct str name,
                   const void *item);
 void api_list_cut(struct api_list *list);
-/* Opens the answer's object with `total` and `next`. */
+/* Opens the response's JSON object and writes `total` and `next`. */
 void api_list_open(struct http_call *call, const struct api_list *list);
-/* Closes it and ends the call. */
+/* Closes the object and sends the response. */
 void api_list_end(struct http_call *call);
 
-/* Ends the call with the answer, 200. */
+/* Sends the response with status 200, which ends the call. */
 void api_respond(struct http_call *call);
 void api_no_memory(struct http_call *call);
 

@@ -1,4 +1,4 @@
-/* What the HTTP handlers work with: the parts of a broker that serves, filled by broker.c. */
+/* The parts of a running broker that HTTP handlers use. broker.c fills them in. */
 #ifndef PENSTOCK_BROKER_HTTP_CONTEXT_H
 #define PENSTOCK_BROKER_HTTP_CONTEXT_H
 
@@ -11,7 +11,7 @@ struct admin {
     struct api_env *api;
     struct network *network;
     struct bookmarks *bookmarks;
-    struct series *series; /* NULL: the charts are empty */
+    struct series *series; /* if NULL, the charts are empty */
 };
 
 #endif

@@ -46,8 +46,9 @@ static void on_accept_again(evutil_socket_t fd, short what, void *arg)
         evconnlistener_enable(evhttp_bound_socket_get_listener(server->bound[i]));
 }
 
-/* libevent accepts until the queue is empty.  In a flood it would then neither close the connections that
- * make room, nor read a probe's request before that connection is the oldest. */
+/* libevent accepts until the backlog is empty. During a flood it would then neither close evicted
+ * connections nor read a health probe's request before that connection is evicted too. So accepting pauses
+ * for one turn of the loop. */
 static void yield_accepting(struct http_server *server)
 {
     const struct timeval at_once = {0};
@@ -70,7 +71,7 @@ static struct bufferevent *open_http_connection(struct event_base *base, void *a
     return socket;
 }
 
-/* Runs on a timer, so that the first client after a renewal already gets the new certificate. */
+/* Runs on a timer, so that even the first client after the files have changed gets the new certificate. */
 static void on_tls_watch(evutil_socket_t fd, short what, void *arg)
 {
     struct http_server *server = arg;
@@ -97,7 +98,7 @@ static enum pst_status start_tls(struct http_server *server, struct listener_add
     return server->tls_watch != NULL && event_add(server->tls_watch, &interval) == 0 ? PST_OK : PST_NOMEM;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void on_http_mail(evutil_socket_t fd, short what, void *arg)
 {
@@ -116,7 +117,7 @@ static void *serve_http(void *arg)
     return NULL;
 }
 
-/* Where nobody chose the port, another daemon on this machine may have it. */
+/* Falls back to a free port if the default port is in use, as when another broker runs on this machine. */
 static enum pst_status open_http_sockets(struct http_server *server, const struct listener_address *at,
                                          struct listen_sockets *ret)
 {
@@ -194,7 +195,8 @@ static enum pst_status prepare_http(struct http_server *server)
         return PST_NOMEM;
     evhttp_set_gencb(server->http, http_on_request, server);
     evhttp_set_bevcb(server->http, open_http_connection, server);
-    evhttp_set_allowed_methods(server->http, UINT16_MAX); /* the others get an answer of ours */
+    /* so that we, not libevent, refuse unknown methods */
+    evhttp_set_allowed_methods(server->http, UINT16_MAX);
     evhttp_set_max_headers_size(server->http, HTTP_HEADER_BYTES_MAX);
     evhttp_set_max_body_size(server->http, HTTP_BODY_BYTES_MAX);
     evhttp_set_timeout(server->http, HTTP_SILENCE_SECONDS);
@@ -288,7 +290,7 @@ void http_server_stop(struct http_server *server)
         workers_free(server->pools[i].workers);
     if (server->running) {
         end.base = server->base;
-        mailbox_post(server->box, &end.mail); /* after the answers of the workers */
+        mailbox_post(server->box, &end.mail); /* queued behind the workers' responses */
         pthread_join(server->thread, NULL);
     }
     if (server->box_event != NULL)

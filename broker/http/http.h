@@ -1,8 +1,8 @@
 /* The HTTP server for operators: health, metrics, the JSON API and the console.
  *
- * It is there first, so that a recovery can be watched, and last.  It has a thread of its own, and workers
- * for what takes longer: a slow reader or a long answer delays neither other requests nor clients of the
- * broker.  http_connections.h has the limits of size and time. */
+ * The server starts before the rest of the broker, so that operators can watch a recovery, and stops last.
+ * It has its own thread, and pools of workers for longer tasks, so a slow reader or a large response
+ * delays neither other requests nor Kafka clients. http_connections.h defines the size and time limits. */
 #ifndef PENSTOCK_BROKER_HTTP_HTTP_H
 #define PENSTOCK_BROKER_HTTP_HTTP_H
 
@@ -16,24 +16,24 @@ struct http_route;
 struct http_server;
 
 struct http_settings {
-    const struct broker_options *options; /* in force */
+    const struct broker_options *options; /* the options in effect */
     const struct health *health;
-    const struct http_route *routes; /* of two that fit the first counts */
+    const struct http_route *routes; /* the first matching route wins */
     unsigned route_count;
 };
 
-/* Listens at penstock.http.listener, and answers what is early.  *ret NULL: there is to be no server.
- * Otherwise *messages says what is wrong. */
+/* Listens on penstock.http.listener and starts to serve the HTTP_FOR_ALL routes (health and the console's
+ * files). Sets *ret to NULL if the option is empty. On failure, *messages says what is wrong. */
 MUST_CHECK enum pst_status http_server_start(const struct http_settings *settings, struct http_server **ret,
                                              struct buf *messages);
-/* Answers everything from here on, with these parts, borrowed until http_server_shut. */
+/* Starts to serve all routes. `admin` is borrowed until http_server_shut. */
 void http_server_serve(struct http_server *server, const struct admin *admin);
-/* Returns once nobody uses the parts any more.  What is early is answered still. */
+/* Returns once no handler uses `admin` any more. The HTTP_FOR_ALL routes are still served afterwards. */
 void http_server_shut(struct http_server *server);
 void http_server_stop(struct http_server *server);
-/* "http://127.0.0.1:9644", valid as long as the server. */
+/* Returns a URL such as "http://127.0.0.1:9644", which is valid as long as the server. */
 const char *http_server_address(const struct http_server *server);
 
-/* All of them: NULL is fine. */
+/* All functions that take a server accept NULL. */
 
 #endif

@@ -17,10 +17,10 @@
 #include <zlib.h>
 
 #define GZIP_FROM_BYTES  1024u
-#define UNSENT_BYTES_MAX (1u << 20) /* of a stream, before its handler waits */
+#define UNSENT_BYTES_MAX (1u << 20) /* a stream's handler blocks above this */
 #define LATE_US          250000
 #define DETAIL_BYTES_MAX 4096u
-/* Of answers that wait for slow clients all together; beyond it only small ones are given. */
+/* Limits the total size of responses that wait for slow clients. Above it, only small responses are sent. */
 #define HELD_BYTES_MAX   (256u << 20)
 #define SMALL_BYTES      (64u << 10)
 
@@ -39,7 +39,7 @@ static void free_sent(const void *data, size_t length, void *arg)
     free((void *)(uintptr_t)data);
 }
 
-/* Hands the bytes to libevent, which frees them when they are sent, or their client has gone. */
+/* Hands the bytes to libevent, which frees them once they are sent or the client has disconnected. */
 static void give_away(struct http_server *server, struct buf *bytes, struct evbuffer *to)
 {
     if (bytes->length == 0 || evbuffer_add_reference(to, bytes->at, bytes->length, free_sent, server) != 0) {
@@ -90,7 +90,7 @@ static void put_own_headers(const struct http_exchange *exchange)
     struct evkeyvalq *headers = evhttp_request_get_output_headers(exchange->request);
 
     for (unsigned i = 0; i < exchange->header_count; i++) {
-        evhttp_remove_header(headers, exchange->headers[i].name); /* a handler's own word counts */
+        evhttp_remove_header(headers, exchange->headers[i].name); /* overrides the default header */
         evhttp_add_header(headers, exchange->headers[i].name, exchange->headers[i].value);
     }
 }
@@ -187,7 +187,7 @@ struct http_part {
     struct buf bytes;
 };
 
-/* All that was written has left. */
+/* Called when all parts written so far have been sent. */
 static void on_part_sent(struct evhttp_connection *connection, void *arg)
 {
     struct http_exchange *exchange = arg;
@@ -245,7 +245,7 @@ static void end_call(struct http_exchange *exchange)
     mailbox_post(exchange->server->box, &exchange->end_mail);
 }
 
-/* Leaves the answer as it is when it cannot be packed. */
+/* Gzips the response body, or leaves it unchanged if that fails. */
 static void pack_answer(struct http_call *call)
 {
     z_stream stream = {0};
@@ -271,7 +271,7 @@ static void pack_answer(struct http_call *call)
     deflateEnd(&stream);
 }
 
-/* One always fits, however large. */
+/* A response of any size is allowed while no other is waiting. */
 static bool is_too_much(const struct http_server *server, size_t length)
 {
     return length > SMALL_BYTES && server->held_bytes > 0 && server->held_bytes + length > HELD_BYTES_MAX;
@@ -356,7 +356,7 @@ void http_stream_begin(struct http_call *call, const char *content_type)
     exchange->status = 200;
     exchange->streaming = true;
     http_header(call, "Content-Type", content_type);
-    http_header(call, "X-Accel-Buffering", "no"); /* a proxy should pass lines on at once */
+    http_header(call, "X-Accel-Buffering", "no"); /* tells a proxy not to buffer the stream */
     exchange->begin_mail.deliver = begin_now;
     mailbox_post(exchange->server->box, &exchange->begin_mail);
 }

@@ -1,8 +1,8 @@
-/* One request to the HTTP server, from its head to the end of its answer.
+/* One request to the HTTP server, from its headers to the end of its response.
  *
- * Handlers run in the pool of threads that their route names; they may block there, and have
- * the call to themselves until they end it.  What libevent owns is touched by the server's own thread alone,
- * so a long answer delays no other request. */
+ * A handler runs in the thread pool that its route names. It may block there, and owns the call until it
+ * ends it. Only the server's thread touches libevent's objects, so a large response delays no other
+ * request. */
 #ifndef PENSTOCK_BROKER_HTTP_HTTP_CALL_H
 #define PENSTOCK_BROKER_HTTP_HTTP_CALL_H
 
@@ -19,100 +19,104 @@ struct series;
 struct http_call;
 
 enum http_method {
-    HTTP_GET = 1, /* and HEAD */
+    HTTP_GET = 1, /* includes HEAD */
     HTTP_POST = 2,
     HTTP_PATCH = 4,
     HTTP_DELETE = 8,
 };
 
-/* Each place has threads and a queue of its own, so that no kind of request can starve another. */
+/* Each executor has its own threads and queue, so that no kind of request can starve another. */
 enum http_place {
-    HTTP_ON_WORKER,   /* what takes a moment, or waits for a Kafka response */
+    HTTP_ON_WORKER,   /* short tasks, and tasks that wait for a Kafka response */
     HTTP_ON_SCRAPER,  /* metrics */
     HTTP_ON_SEARCHER, /* record searches */
-    HTTP_ON_FOLLOWER, /* record searches with follow=1; the server chooses it, no route does */
-    HTTP_ON_THREAD,   /* the server's own thread: what is in memory and needs no login */
+    HTTP_ON_FOLLOWER, /* record searches with follow=1; chosen by the server, never by a route */
+    HTTP_ON_THREAD,   /* the server's own thread: data in memory that needs no authentication */
 };
 #define HTTP_POOLS HTTP_ON_THREAD
 
-/* Which byte-rate quota a route counts for. */
+/* Which byte-rate quota applies to a route. */
 enum http_traffic {
     HTTP_NO_RECORDS,
     HTTP_READS_RECORDS,
     HTTP_WRITES_RECORDS,
 };
 
-#define HTTP_CLIENT_ID "console" /* of all HTTP requests, for quotas */
+#define HTTP_CLIENT_ID "console" /* the client id of all HTTP requests, for quotas */
 
 enum http_audience {
-    HTTP_FOR_ALL,      /* whoever they are, also before and after the broker serves: `admin` is NULL then */
-    HTTP_FOR_SCRAPERS, /* without a login from anywhere, where clients need none */
-    HTTP_FOR_USERS,    /* without a login, where clients need none, from this machine only, or as
-                          penstock.http.anonymous says; what changes something as penstock.http.write says */
+    HTTP_FOR_ALL, /* no authentication; also served during startup and shutdown; `admin` is NULL */
+    /* if Kafka clients need no credentials, anonymous requests are allowed from any host */
+    HTTP_FOR_SCRAPERS,
+    /* If Kafka clients need no credentials, anonymous requests are allowed from this machine, and from
+     * others with penstock.http.anonymous. Changes also need penstock.http.write. */
+    HTTP_FOR_USERS,
 };
 
 struct http_route {
     enum http_method method;
-    const char *path; /* "{}": any segment */
+    const char *path; /* "{}" matches any segment */
     enum http_place place;
     enum http_audience audience;
     void (*handler)(struct http_call *call);
-    /* The query parameters that it takes, separated by commas; NULL: any are ignored.  With "name", the
-     * segment "-" stands for that parameter's value: browsers remove the segments "." and "..". */
+    /* The accepted query parameters, separated by commas; if NULL, they are not checked. If the list has
+     * "name", the path segment "-" stands for that parameter's value, because browsers remove the segments
+     * "." and "..". */
     const char *parameters;
     enum http_traffic traffic;
 };
 
 struct http_call {
-    const struct admin *admin;            /* the daemon's parts */
-    const struct health *health;          /* always there */
-    const struct broker_options *options; /* in force */
-    struct series *series;                /* NULL: there is none */
-    struct principal *principal;          /* who asks */
+    const struct admin *admin;            /* the parts of the broker */
+    const struct health *health;          /* never NULL */
+    const struct broker_options *options; /* the options in effect */
+    struct series *series;                /* may be NULL */
+    struct principal *principal;          /* the user who sent the request */
     struct arena *arena;
     const struct http_route *route;
-    struct str values[HTTP_VALUES_MAX]; /* in the place of "{}" */
+    struct str values[HTTP_VALUES_MAX]; /* the path segments that matched "{}" */
     struct http_query query;
     struct str body;
-    struct str if_none_match; /* the header; null: there is none */
+    struct str if_none_match; /* the If-None-Match header; null if absent */
 
-    /* The answer is written here and then sent. */
+    /* The handler writes the response body here. */
     struct buf answer;
 };
 
-/* ---- exactly one of these ends the call, which must not be touched afterwards ---- */
+/* ---- exactly one of these ends the call, which must not be used afterwards ---- */
 
-/* With what is in call->answer. */
+/* Sends the body that the handler has written to the call. */
 void http_respond(struct http_call *call, int status, const char *content_type);
-/* The same when gzip has packed it already: a client that cannot take that gets it unpacked. */
+/* Like http_respond, for a body that is already gzipped. Decompresses it if the client does not accept
+ * gzip. */
 void http_respond_packed(struct http_call *call, int status, const char *content_type);
-/* An error as application/problem+json; `code` is Kafka's name for it, `field` the one that is wrong; both
- * may be NULL. */
+/* Sends an error as application/problem+json. `code` is Kafka's name for the error, and `field` names the
+ * invalid field or parameter. Both may be NULL. */
 void http_problem(struct http_call *call, int status, const char *code, const char *field, const char *format,
                   ...) PRINTF_LIKE(5, 6);
-/* The end of an answer in parts. */
+/* Ends a streamed response. */
 void http_stream_end(struct http_call *call);
 
-/* ---- before that ---- */
+/* ---- before the call ends ---- */
 
-/* What the server itself has to say, into call->answer. */
+/* Appends the HTTP server's own metrics to the response body. */
 void http_write_metrics(struct http_call *call);
 
-/* A header of the answer; the texts are copied. */
+/* Adds a response header. Copies both strings. */
 void http_header(struct http_call *call, const char *name, const char *value);
-/* The answer leaves a moment later, and nobody waits for that: whoever guesses passwords learns slowly. */
+/* Delays the response without blocking a thread, which slows down password guessing. */
 void http_answer_late(struct http_call *call);
-/* Begins an answer in parts. */
+/* Starts a streamed response. */
 void http_stream_begin(struct http_call *call, const char *content_type);
-/* Sends what is in call->answer and empties it.  Waits while the client is slow.  False: the client has left
- * or wants only the headers, or the daemon stops. */
+/* Sends the buffered part of the body and empties the buffer. Blocks while the client is slow. Returns
+ * false if the client has disconnected or sent HEAD, if the broker is stopping, or if out of memory. */
 bool http_stream_send(struct http_call *call);
 
-/* For streams: whether the request's credentials would still be accepted.  May hash a password. */
+/* For streams: returns whether the request's credentials would still be accepted. May hash a password. */
 bool http_login_is_still_valid(struct http_call *call);
-/* For streams: counts bytes of records that were read, and returns for how many ms the user is throttled. */
+/* For streams: charges record bytes to the user's quota, and returns the throttle time in ms. */
 int64_t http_quota_read(struct http_call *call, int64_t bytes);
-/* How many bytes of records an idle user may read at once; INT64_MAX: there is no limit. */
+/* Returns how many record bytes an idle user may read at once, or INT64_MAX if there is no limit. */
 int64_t http_quota_read_burst(struct http_call *call);
 
 #endif

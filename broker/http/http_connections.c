@@ -19,10 +19,10 @@
 
 struct http_connection {
     struct http_connections *all;
-    struct bufferevent *socket; /* referenced; NULL: the slot is free */
+    struct bufferevent *socket; /* holds a reference; NULL if the slot is free */
     enum http_phase phase;
-    int64_t since_us;   /* when it began to wait for a request, or got a complete one */
-    int64_t input_us;   /* when the last byte came, or the wait began */
+    int64_t since_us;   /* when the wait for a request began, or a complete request arrived */
+    int64_t input_us;   /* when the last byte arrived, or the wait began */
     size_t input_bytes; /* received and not yet part of a complete request */
 };
 
@@ -31,7 +31,7 @@ struct http_connections {
     struct event *sweep; /* pending while count > 0 */
     struct http_connection at[HTTP_CONNECTIONS_MAX];
     unsigned count;
-    size_t input_bytes; /* of all connections */
+    size_t input_bytes; /* the sum over all connections */
 };
 
 static void on_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *arg);
@@ -51,8 +51,8 @@ static void release_slot(struct http_connection *connection)
     connection->all->count--;
 }
 
-/* libevent frees a connection that has timed out, in the same turn of its loop.  `reason` NULL: no log line.
- */
+/* Simulates a timeout, which makes libevent free the connection in the same turn of its loop. Logs nothing
+ * if `reason` is NULL. */
 static void close_slot(struct http_connection *connection, const char *reason)
 {
     const struct linger reset = {.l_onoff = 1}; /* a client that is blocked in send notices only a reset */
@@ -74,7 +74,8 @@ static void close_slot(struct http_connection *connection, const char *reason)
     release_slot(connection);
 }
 
-/* libevent goes on reading while it writes, and buffers a chunk-size line of any length. */
+/* Limits the input, because libevent keeps reading while it writes, and buffers a chunk-size line of any
+ * length. */
 static void on_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *arg)
 {
     struct http_connection *connection = arg;

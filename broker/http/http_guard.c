@@ -42,7 +42,7 @@ static bool names_address(struct str name)
     return inet_pton(AF_INET, text, &address) == 1 || inet_pton(AF_INET6, text, &address) == 1;
 }
 
-/* No public name server resolves the name, so no page on the internet can point it at the broker. */
+/* Returns true for names that public DNS does not resolve, so that no site can point them at the broker. */
 static bool is_private_name(struct str name)
 {
     static const char *const suffixes[] = {".localhost", ".internal", ".svc", ".cluster.local"};
@@ -71,7 +71,7 @@ bool http_host_is_known(const char *host, const char *hosts, const char *name)
     return false;
 }
 
-/* An origin is "scheme://host[:port]" without a port that the scheme implies, as a browser writes Host. */
+/* An origin is "scheme://host[:port]". Browsers omit the default port, as they do in the Host header. */
 static bool is_origin_of(const struct http_head *head, struct str scheme)
 {
     struct str origin = str_of(head->origin);
@@ -82,8 +82,8 @@ static bool is_origin_of(const struct http_head *head, struct str scheme)
                      str_of(head->host));
 }
 
-/* Pages cannot set Sec-Fetch-Site, and it stays true when a proxy rewrites Host.  Browsers send it only to
- * HTTPS sites and to localhost. */
+/* Pages cannot set Sec-Fetch-Site, and it stays correct when a proxy rewrites Host. But browsers send it
+ * only to HTTPS sites and to localhost. */
 static bool is_same_origin(const struct http_head *head, const char *hosts)
 {
     struct str item;

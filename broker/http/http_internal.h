@@ -1,4 +1,4 @@
-/* What the files of the HTTP server share. */
+/* Declarations shared by the files of the HTTP server. */
 #ifndef PENSTOCK_BROKER_HTTP_HTTP_INTERNAL_H
 #define PENSTOCK_BROKER_HTTP_HTTP_INTERNAL_H
 
@@ -20,32 +20,32 @@
 
 struct http_pool {
     struct workers *workers;
-    unsigned threads;          /* the server's thread only */
-    _Atomic unsigned requests; /* waiting or running; only the server's thread changes it */
+    unsigned threads;          /* used only by the server's thread */
+    _Atomic unsigned requests; /* queued or running; only the server's thread changes it */
 };
 
 struct http_exchange {
     struct http_call call;
     struct http_server *server;
-    struct evhttp_request *request; /* the server's thread only; NULL: the client has left */
+    struct evhttp_request *request; /* server's thread only; NULL once the client has disconnected */
     int64_t begun_us;
     struct worker_job job;
     struct mail begin_mail;
     struct mail end_mail;
-    struct http_pool *pool;               /* in which it has a place; NULL: none */
-    const char *authorization;            /* the header, in the arena; NULL: there is none */
+    struct http_pool *pool;               /* the pool that counts this request, or NULL */
+    const char *authorization;            /* the header, in the arena; NULL if absent */
     const char *host;                     /* likewise */
-    struct http_certificate *certificate; /* the client's, not verified; NULL: there is none */
+    struct http_certificate *certificate; /* the client's, not yet verified; may be NULL */
     char peer[PEER_TEXT_BYTES];
     bool proxied;
-    bool head_only; /* HEAD */
-    bool counted;   /* for quotas */
+    bool head_only; /* the method is HEAD */
+    bool counted;   /* the request is charged to quotas */
     struct quota_client *quota_client;
-    int64_t charged_cpu_us; /* the handler thread's CPU time when it was last counted */
-    size_t body_bytes;      /* of the response, before compression */
+    int64_t charged_cpu_us; /* the handler thread's CPU time at the last charge */
+    size_t body_bytes;      /* size of the response before compression */
     bool late;
     struct event *late_event;
-    struct list late_link; /* of the server */
+    struct list late_link; /* in the server's list of delayed responses */
     bool takes_gzip;
     bool streaming;
     int status;
@@ -55,37 +55,37 @@ struct http_exchange {
     } headers[HTTP_HEADERS_MAX]; /* in the arena */
     unsigned header_count;
 
-    /* under the server's lock */
-    size_t unsent_bytes; /* of a stream */
+    /* protected by the server's lock */
+    size_t unsent_bytes; /* for a streamed response */
     bool gone;
 };
 
 struct http_server {
     struct http_settings settings;
-    char machine[HOST_BYTES]; /* our name */
+    char machine[HOST_BYTES]; /* this machine's host name */
     char address[HOST_BYTES + 32];
-    struct mailbox *box; /* to the server's thread */
+    struct mailbox *box; /* delivers to the server's thread */
     pthread_mutex_t lock;
-    pthread_cond_t moved; /* a stream has sent something, or must end */
+    pthread_cond_t moved; /* signalled when a stream has sent data or must end */
     const struct admin *admin;
-    bool shut;                         /* streams end */
-    struct certificates *certificates; /* NULL: nothing is encrypted */
+    bool shut;                         /* tells streams to end */
+    struct certificates *certificates; /* NULL without HTTPS */
     struct http_login_rules login_rules;
     struct http_pool pools[HTTP_POOLS];
     struct http_delays *delays;
-    _Atomic size_t held_bytes; /* of answers that are being sent */
+    _Atomic size_t held_bytes; /* total size of the responses that are being sent */
     struct http_times times;
 
-    /* the server's thread, once it runs */
+    /* used only by the server's thread once it runs */
     struct event_base *base;
     struct evhttp *http;
     struct event *box_event;
     struct http_connections *connections;
-    struct list late;        /* exchanges that are answered later */
-    struct event *tls_watch; /* a timer; NULL: nothing is encrypted */
+    struct list late;        /* exchanges whose response is delayed */
+    struct event *tls_watch; /* a timer; NULL without HTTPS */
     struct evhttp_bound_socket *bound[LISTEN_SOCKETS_MAX];
     unsigned bound_count;
-    struct event *accept_again; /* a timer for the loop's next turn */
+    struct event *accept_again; /* a timer that resumes accepting in the loop's next turn */
     bool running;
     pthread_t thread;
 };
@@ -94,7 +94,8 @@ struct http_server {
 void http_exchange_free(struct http_exchange *exchange);
 /* Serves a request that libevent has received; `arg` is the server.  Thread: the server's. */
 void http_on_request(struct evhttp_request *request, void *arg);
-/* Gives back the exchange's place in its pool.  Thread: the server's. */
+/* Called when the handler has ended: frees the request body and the exchange's slot in its pool. Thread:
+ * the server's. */
 void http_exchange_handled(struct http_exchange *exchange);
 
 #endif

@@ -40,8 +40,9 @@ static enum pst_status client_auth_of(const struct broker_options *options,
     return PST_OK;
 }
 
-/* Without an authorizer, a listener that needs no login gives everybody who reaches it every permission.  A
- * login for HTTP would protect nothing then, so it is required only if the operator has named a listener. */
+/* Without an authorizer, a listener that needs no credentials gives every permission to any client that
+ * reaches it. Authenticating HTTP would then protect nothing, so it is required only if the operator has
+ * named a listener. */
 static void find_anonymous_access(const struct broker_options *options,
                                   const struct listener_addresses *listeners, struct http_login_rules *rules)
 {
@@ -91,18 +92,18 @@ enum pst_status http_login_rules_read(const struct broker_options *options,
 
 /* ---- authentication ---- */
 
-/* One attempt.  It ends with a principal, with `refusal`, or with neither for a request without credentials.
- */
+/* One authentication attempt. It ends with `principal` or `refusal` set, or with neither if the request
+ * has no credentials. */
 struct attempt {
     const struct http_exchange *exchange;
     const struct http_login_rules *rules;
     struct arena *arena;
-    struct principal *principal; /* referenced */
+    struct principal *principal; /* holds a reference */
     const char *mechanism;
-    bool checked_login;  /* the certificate was in order, and the Authorization header was checked */
-    struct str user;     /* as claimed; null: not known */
-    const char *refusal; /* for the log */
-    const char *advice;  /* for the client, who must not learn more than this */
+    bool checked_login;  /* any certificate was accepted, and the Authorization header was checked */
+    struct str user;     /* the claimed name; null if unknown */
+    const char *refusal; /* the reason, for the log */
+    const char *advice;  /* the message for the client, which must not learn more */
 };
 
 static void refuse_attempt(struct attempt *attempt, const char *refusal, const char *advice)
@@ -125,7 +126,7 @@ static struct str certificate_subject(const struct attempt *attempt)
     return copy;
 }
 
-/* Whether the request has a certificate that this trust store accepts. */
+/* Returns whether the request has a certificate that this trust store accepts. */
 static bool check_certificate(struct attempt *attempt, enum tls_client_auth client_auth,
                               struct certificates *certificates, unsigned listener)
 {
@@ -224,8 +225,8 @@ static bool uses_sasl(const struct http_exchange *exchange)
         ->needed;
 }
 
-/* A listener without SASL ignores the Authorization header, which a proxy with a login of its own passes on.
- */
+/* A listener without SASL ignores the Authorization header, because a proxy that does its own
+ * authentication passes that header on. */
 static struct attempt authenticate(const struct http_exchange *exchange, struct arena *arena)
 {
     const char *const needs_certificate =
@@ -282,7 +283,7 @@ static bool is_known_host(const struct http_exchange *exchange)
     return http_host_is_known(exchange->host, exchange->call.options->http_hosts, exchange->server->machine);
 }
 
-/* 401 makes a browser ask for a password, which cannot replace a certificate. */
+/* Status 401 makes a browser prompt for a password, so a refusal that needs a certificate gets 403. */
 static void respond_refused(struct http_exchange *exchange, bool wants_login, const char *advice)
 {
     if (wants_login)

@@ -2,7 +2,7 @@
 
 #include "common/hex.h"
 
-/* The byte that "%41" stands for; -1: it stands for none. */
+/* Returns the byte of an escape such as "%41", or -1 if the escape is malformed. */
 static int escaped_byte(struct str text)
 {
     int high = text.length < 3 ? -1 : hex_digit_value(text.at[1]);
@@ -35,7 +35,7 @@ struct str http_decode(struct str text, bool in_query, struct arena *arena)
     return str_of_bytes(to, length);
 }
 
-/* Takes "/segment" off the front; false: nothing is left. */
+/* Removes "/segment" from the front of the path. Returns false if no segment is left. */
 static bool next_segment(struct str *path, struct str *ret)
 {
     const char *end;
@@ -64,7 +64,7 @@ bool http_path_fits(struct str path, const char *pattern, struct arena *arena, s
             continue;
         }
         ret_values[count] = http_decode(segment, false, arena);
-        if (ret_values[count].length == 0) /* also: null */
+        if (ret_values[count].length == 0) /* empty or malformed */
             return false;
         count++;
     }

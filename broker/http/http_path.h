@@ -1,4 +1,4 @@
-/* Paths and queries of HTTP requests.  Any thread. */
+/* Parses the paths and queries of HTTP requests. Thread: any. */
 #ifndef PENSTOCK_BROKER_HTTP_HTTP_PATH_H
 #define PENSTOCK_BROKER_HTTP_HTTP_PATH_H
 
@@ -8,12 +8,12 @@
 #define HTTP_VALUES_MAX     4u
 #define HTTP_PARAMETERS_MAX 32u
 
-/* "%41" is "A"; in a query "+" is a blank.  Null: out of memory, or not well formed; "%00" and bytes that are
- * no UTF-8 are, too, what their user typed. */
+/* Decodes percent escapes and, in a query, "+" as a space. Returns a null string if the input is malformed
+ * or memory runs out. "%00" and bytes that are not UTF-8 are accepted. */
 struct str http_decode(struct str text, bool in_query, struct arena *arena);
 
-/* Whether the raw path fits a pattern such as "/api/v1/topics/{}/records"; the segments in the place of "{}"
- * are decoded one by one, so that a name may hold a slash. */
+/* Returns whether the raw path matches a pattern such as "/api/v1/topics/{}/records". The segments that
+ * match "{}" are decoded separately, so a name may contain a slash. */
 bool http_path_fits(struct str path, const char *pattern, struct arena *arena, struct str *ret_values);
 
 struct http_parameter {
@@ -26,11 +26,11 @@ struct http_query {
     unsigned count;
 };
 
-/* False: not well formed, or more than HTTP_PARAMETERS_MAX. */
+/* Returns false if the query is malformed or has more than HTTP_PARAMETERS_MAX parameters. */
 bool http_query_parse(struct str text, struct arena *arena, struct http_query *ret);
-/* The value of the first parameter of the name; null: it is not there. */
+/* Returns the value of the first parameter with this name, or a null string if there is none. */
 struct str http_query_find(const struct http_query *query, const char *name);
-/* Whether the parameter is 1 or true. */
+/* Returns whether the parameter is "1" or "true". */
 bool http_query_flag(const struct http_query *query, const char *name);
 
 #endif

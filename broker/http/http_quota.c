@@ -19,7 +19,7 @@ struct user_delays {
 
 struct http_delays {
     pthread_mutex_t lock;
-    struct hashmap *users; /* by name: struct user_delays */
+    struct hashmap *users; /* maps a user name to struct user_delays */
 };
 
 struct http_delays *http_delays_new(void)
@@ -51,7 +51,7 @@ void http_delays_free(struct http_delays *delays)
     free(delays);
 }
 
-/* ---- the remembered delays; lock: theirs ---- */
+/* ---- remembered delays; the caller holds delays->lock ---- */
 
 static bool is_over(const struct user_delays *user, int64_t now_ms)
 {
@@ -77,7 +77,7 @@ static bool forget_one_user(struct http_delays *delays, int64_t now_ms)
     return false;
 }
 
-/* NULL: there is no room. */
+/* Returns NULL if the map is full or memory runs out. */
 static struct user_delays *add_throttled_user(struct http_delays *delays, struct str name, int64_t now_ms)
 {
     struct user_delays *user;
@@ -94,7 +94,7 @@ static struct user_delays *add_throttled_user(struct http_delays *delays, struct
 
 /* ---- requests ---- */
 
-/* Borrowed from the exchange.  NULL: no quota applies. */
+/* Returns a pointer borrowed from the exchange, or NULL if no quota applies. */
 static struct quota_client *client_of(struct http_exchange *exchange)
 {
     struct quotas *quotas = exchange->call.admin->api->quotas;
@@ -107,7 +107,7 @@ static struct quota_client *client_of(struct http_exchange *exchange)
     return client;
 }
 
-/* Counts `amount`, and returns for how many ms the user is throttled from now on. */
+/* Charges `amount`, and returns the user's remaining throttle time in ms. */
 static int64_t charge(struct http_exchange *exchange, enum quota_kind kind, int64_t amount)
 {
     struct http_delays *delays = exchange->server->delays;
@@ -173,7 +173,7 @@ bool http_quota_begin(struct http_call *call)
     struct http_exchange *exchange = CONTAINER_OF(call, struct http_exchange, call);
     enum http_traffic traffic = call->route->traffic;
 
-    if (call->route->audience == HTTP_FOR_SCRAPERS) /* monitoring has to work when quotas are hit */
+    if (call->route->audience == HTTP_FOR_SCRAPERS) /* monitoring must work when quotas are exceeded */
         return true;
     exchange->counted = true;
     exchange->charged_cpu_us = thread_cpu_us();
@@ -190,7 +190,7 @@ void http_quota_end(struct http_call *call)
         return;
     if (exchange->status != 429)
         charge_cpu_time(exchange);
-    if (call->route->traffic == HTTP_WRITES_RECORDS) /* the Produce request has counted the bytes */
+    if (call->route->traffic == HTTP_WRITES_RECORDS) /* the Produce request has charged the bytes */
         charge(exchange, QUOTA_PRODUCE, 0);
     else if (call->route->traffic == HTTP_READS_RECORDS && !exchange->streaming && exchange->status == 200)
         charge(exchange, QUOTA_FETCH, (int64_t)exchange->body_bytes);

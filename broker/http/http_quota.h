@@ -1,7 +1,8 @@
-/* Client quotas for HTTP requests, which count for the request's user with the client id HTTP_CLIENT_ID.
+/* Client quotas for HTTP requests, which are charged to the request's user with the client id
+ * HTTP_CLIENT_ID.
  *
- * Kafka throttles a client by not reading from its connection.  HTTP clients open new connections, so the
- * delay is remembered by user, and a request during the delay gets 429.
+ * Kafka throttles a client by not reading from its connection. HTTP clients open new connections, so this
+ * module remembers the delay per user, and a request during the delay gets status 429.
  *
  * Thread: the handler's. */
 #ifndef PENSTOCK_BROKER_HTTP_HTTP_QUOTA_H
@@ -11,13 +12,13 @@
 
 struct http_delays;
 
-struct http_delays *http_delays_new(void);         /* NULL: out of memory */
-void http_delays_free(struct http_delays *delays); /* NULL is fine */
+struct http_delays *http_delays_new(void);         /* returns NULL if out of memory */
+void http_delays_free(struct http_delays *delays); /* accepts NULL */
 
-/* Starts to count a request of an authenticated user.  False: the user is throttled, and the call has ended.
- */
+/* Starts to meter the request of an authenticated user. Returns false, and ends the call, if the user is
+ * throttled. */
 bool http_quota_begin(struct http_call *call);
-/* Counts what is left, when the response is complete.  Does nothing without http_quota_begin. */
+/* Charges the remaining usage when the response is complete. Does nothing without http_quota_begin. */
 void http_quota_end(struct http_call *call);
 
 #endif

@@ -1,4 +1,4 @@
-/* From libevent's request to a running handler: guards, routing, and the pools of threads. */
+/* Takes a request from libevent to a running handler: guards, routing and the thread pools. */
 #include "broker/http/context.h"
 #include "broker/http/http_guard.h"
 #include "broker/http/http_internal.h"
@@ -17,7 +17,7 @@
 #include <strings.h>
 
 #define REASON_BYTES_MAX 1024
-#define ANSWER_BYTES_MAX (256u << 20) /* metrics of a million partitions */
+#define ANSWER_BYTES_MAX (256u << 20) /* enough for the metrics of a million partitions */
 #define ARENA_BYTES_MAX  (64u << 20)
 
 #define API_REQUESTS_MAX 48u
@@ -28,8 +28,8 @@
 _Static_assert(API_REQUESTS_MAX + SCRAPES_MAX + SEARCHES_MAX + FOLLOWERS_MAX < HTTP_CONNECTIONS_MAX,
                "a health probe must find a connection that can be closed for it");
 
-/* Threads are started when they are first needed.  Searches mostly wait, so each has its own thread;
- * search_turns.h limits how many of them read at once. */
+/* Threads start on demand. Searches mostly wait, so each gets its own thread; search_turns.h limits how
+ * many of them read at once. */
 static const struct {
     unsigned threads_max;
     unsigned requests_max;
@@ -41,7 +41,7 @@ static const struct {
     [HTTP_ON_FOLLOWER] = {FOLLOWERS_MAX, FOLLOWERS_MAX, "searches that follow a topic"},
 };
 
-/* ---- the life of a request ---- */
+/* ---- the lifecycle of a request ---- */
 
 static void free_request_body(struct http_call *call)
 {
@@ -90,7 +90,7 @@ static void on_client_left(struct evhttp_connection *connection, void *arg)
     struct http_exchange *exchange = arg;
 
     (void)connection;
-    /* libevent detaches a request that has no complete response yet, and leaves it to us */
+    /* libevent detaches a request whose response is incomplete, and we must free it */
     if (evhttp_request_get_connection(exchange->request) == NULL)
         evhttp_request_free(exchange->request);
     exchange->request = NULL;
@@ -100,7 +100,7 @@ static void on_client_left(struct evhttp_connection *connection, void *arg)
     pthread_mutex_unlock(&exchange->server->lock);
 }
 
-/* Whether changes are switched off, whoever asks. */
+/* Refuses changes for every user while penstock.http.write is false. */
 static bool may_run(struct http_call *call)
 {
     if (call->route->method == HTTP_GET || OPTION_NOW(call->options, http_write))
@@ -109,7 +109,8 @@ static bool may_run(struct http_call *call)
     return false;
 }
 
-/* A misspelt filter would otherwise match every record.  Names that begin with "_" defeat caches. */
+/* Rejects unknown parameters, because a misspelt filter would match every record. Names that start with
+ * "_" are allowed, since clients use them to bypass caches. */
 static bool check_parameters(struct http_call *call)
 {
     struct str known = str_of(call->route->parameters);
@@ -144,7 +145,8 @@ static void run_handler(struct worker_job *job)
         call->route->handler(call);
 }
 
-/* Under the lock, so that http_server_shut sees the job or the handler no parts. */
+/* Submits under the lock, so that http_server_shut either waits for the job or prevents it. Returns false
+ * during startup and shutdown. */
 static bool submit(struct http_exchange *exchange, enum http_place place)
 {
     struct http_server *server = exchange->server;
@@ -187,7 +189,7 @@ static void run(struct http_exchange *exchange)
     }
 }
 
-/* ---- from libevent's request to ours ---- */
+/* ---- parsing libevent's request ---- */
 
 static enum http_method method_of(const struct evhttp_request *request)
 {
@@ -206,7 +208,8 @@ static enum http_method method_of(const struct evhttp_request *request)
     }
 }
 
-/* The routes of the path; *ret_methods: all that it has. */
+/* Returns the route for the path and method. If there is none, returns NULL with the methods that the path
+ * allows in *ret_methods. */
 static const struct http_route *find_route(struct http_exchange *exchange, struct str path,
                                            enum http_method method, unsigned *ret_methods)
 {
@@ -244,8 +247,9 @@ static bool has_header(const struct evkeyvalq *headers, const char *name, const 
     return found != NULL && strcasecmp(found, value) == 0;
 }
 
-/* A client can add these marks, but cannot remove those of a proxy.  With only proxy_pass, nginx adds no
- * header, but sends HTTP/1.0 with "Connection: close", which browsers, curl and scrapers never do. */
+/* A client can add these headers, but cannot remove those that a proxy adds. With only proxy_pass, nginx
+ * adds no header, but it sends HTTP/1.0 with "Connection: close", which browsers, curl and scrapers never
+ * do. */
 static bool is_proxied(struct evhttp_request *request)
 {
     static const char *const marks[] = {"Forwarded",         "X-Forwarded-For", "X-Forwarded-Host",
@@ -313,7 +317,7 @@ static void put_common_headers(struct evhttp_request *request)
         evhttp_add_header(evhttp_request_get_output_headers(request), common[i].name, common[i].value);
 }
 
-/* Passes the guards, finds the route and runs it. */
+/* Applies the guards, finds the route and runs its handler. */
 static void serve(struct http_exchange *exchange)
 {
     struct http_call *call = &exchange->call;
@@ -360,14 +364,15 @@ static void serve(struct http_exchange *exchange)
         run(exchange);
 }
 
-/* `ret_host` is in the form that ACLs have. */
+/* `ret_host` gets the address in the form that ACLs use. */
 static void find_peer(struct bufferevent *socket, char ret_peer[PEER_TEXT_BYTES],
                       char ret_host[PEER_HOST_BYTES])
 {
     struct sockaddr_storage peer = {0};
     socklen_t length = sizeof peer;
 
-    (void)getpeername(bufferevent_getfd(socket), (struct sockaddr *)&peer, &length); /* it may be gone */
+    /* fails if the client is gone */
+    (void)getpeername(bufferevent_getfd(socket), (struct sockaddr *)&peer, &length);
     peer_text(&peer, ret_peer);
     peer_host(&peer, ret_host);
 }
@@ -406,5 +411,5 @@ void http_on_request(struct evhttp_request *request, void *arg)
     evhttp_connection_set_closecb(connection, on_client_left, exchange);
     put_common_headers(request);
     serve(exchange);
-    evbuffer_drain(evhttp_request_get_input_buffer(request), SIZE_MAX); /* the body of a refused request */
+    evbuffer_drain(evhttp_request_get_input_buffer(request), SIZE_MAX); /* a body that was not copied */
 }

@@ -1,19 +1,19 @@
-/* How long answers by HTTP took, by path, method and status.
+/* Latency histograms of HTTP requests, by route, method and status.
  *
- * The server's thread notes, any thread reads. */
+ * The server's thread records; any thread may read. */
 #ifndef PENSTOCK_BROKER_HTTP_HTTP_TIMES_H
 #define PENSTOCK_BROKER_HTTP_HTTP_TIMES_H
 
 #include "common/buf.h"
 #include "common/meter/durations.h"
 
-#define HTTP_TIMES_MAX 256u /* more combinations than there are; others would not be counted */
+#define HTTP_TIMES_MAX 256u /* more combinations than exist; further ones would not be counted */
 
-/* Zeros are none. */
+/* A zeroed struct is empty. */
 struct http_times {
-    _Atomic unsigned count; /* publishes those below it */
+    _Atomic unsigned count; /* publishes the entries below this index */
     struct http_timed {
-        const char *path; /* constants, as the route has them; "": refused before one was found */
+        const char *path; /* the route's constant string; "" if the request was refused before routing */
         const char *method;
         int status;
         struct durations took;
@@ -22,7 +22,7 @@ struct http_times {
 
 void http_times_note(struct http_times *times, const char *path, const char *method, int status,
                      int64_t took_us);
-/* A family of metrics. */
+/* Appends the histograms as one metric family. */
 void http_times_write(const struct http_times *times, struct buf *to);
 
 #endif

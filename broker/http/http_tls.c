@@ -10,7 +10,7 @@
 
 struct http_certificate {
     X509 *leaf;
-    STACK_OF(X509) * chain; /* NULL: none */
+    STACK_OF(X509) * chain; /* may be NULL */
 };
 
 static int verify_later(int fine, X509_STORE_CTX *store)

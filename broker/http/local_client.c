@@ -157,7 +157,7 @@ static int status_of_error(int16_t error)
     case KAFKA_UNKNOWN_TOPIC_OR_PARTITION:
     case KAFKA_UNKNOWN_TOPIC_ID:
     case KAFKA_GROUP_ID_NOT_FOUND:
-    case KAFKA_COORDINATOR_NOT_AVAILABLE: /* on one node: there has never been a group */
+    case KAFKA_COORDINATOR_NOT_AVAILABLE: /* on a single node: no group has ever existed */
         return 404;
     case KAFKA_TOPIC_ALREADY_EXISTS:
     case KAFKA_NON_EMPTY_GROUP:

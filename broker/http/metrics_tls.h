@@ -1,4 +1,4 @@
-/* When the broker's certificates and CRLs expire.  Threads: any. */
+/* Metrics of when the broker's certificates and CRLs expire. Thread: any. */
 #ifndef PENSTOCK_BROKER_HTTP_METRICS_TLS_H
 #define PENSTOCK_BROKER_HTTP_METRICS_TLS_H
 
@@ -6,7 +6,7 @@
 
 struct certificates;
 
-/* Those of the Kafka listeners and those of HTTPS; either may be NULL. */
+/* Covers the certificates of the Kafka listeners and of the HTTPS port. Either may be NULL. */
 void metrics_write_tls(struct certificates *listeners, struct certificates *https, struct buf *to);
 
 #endif

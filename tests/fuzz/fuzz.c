@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define SNAPSHOT_CRC_END 6u /* after int16 version and the CRC of what follows */
+#define SNAPSHOT_CRC_END 6u /* an int16 version, then the CRC of the rest */
 
 bool fuzz_next_part(struct wire_reader *reader, struct str *ret)
 {

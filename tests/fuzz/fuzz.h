@@ -1,7 +1,8 @@
-/* What every fuzz target has: the entry that libFuzzer and replay.c call, and help with inputs made of parts.
+/* Shared by all fuzz targets: the entry point that libFuzzer and replay.c call, and helpers for inputs
+ * that consist of parts.
  *
- * A target is one source fuzz_<name>.c with LLVMFuzzerTestOneInput; its inputs are in corpus/<name>.  Broken
- * promises are shown with BUG_ON. */
+ * A target is one file fuzz_<name>.c that defines LLVMFuzzerTestOneInput. Its inputs are in corpus/<name>.
+ * Targets check their invariants with BUG_ON. */
 #ifndef PENSTOCK_TESTS_FUZZ_FUZZ_H
 #define PENSTOCK_TESTS_FUZZ_FUZZ_H
 
@@ -10,19 +11,20 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* 0 always. */
+/* Always returns 0. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* The next part of an input: int16 length and bytes; the last part may be cut short.  False: no more. */
+/* Reads the next part of an input: an int16 length and the bytes. The last part may be truncated. Returns
+ * false at the end of the input. */
 bool fuzz_next_part(struct wire_reader *reader, struct str *ret);
 
-/* Gives every batch of `bytes` the CRC its bytes need, as far as the lengths lead: mutations would never get
- * past a check of CRCs otherwise. */
+/* Corrects the CRC of every batch that the length fields lead to. Otherwise no mutation would pass a CRC
+ * check. */
 void fuzz_seal_batches(uint8_t *bytes, size_t length);
-/* The same for a producer snapshot. */
+/* Corrects the CRC of a producer snapshot. */
 void fuzz_seal_snapshot(uint8_t *bytes, size_t length);
 
-/* A fresh directory in $TMPDIR, or in memory where there is /dev/shm: nobody waits for a disk. */
+/* Creates a directory in $TMPDIR, or in /dev/shm if that exists, so that targets do not wait for a disk. */
 char *fuzz_temp_dir(void);
 
 #endif

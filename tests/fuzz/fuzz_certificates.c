@@ -1,6 +1,6 @@
-/* Keys and certificates as operators and clients hand them to us: PEM text, Java's key stores, names.
+/* Keys and certificates from operators and clients: PEM, Java key stores and X.509 names.
  *
- * Input: one of p (PEM), j (JKS), n (a name in DER), then the bytes. */
+ * Input: p (PEM), j (JKS) or n (a name in DER), then the bytes. */
 #include "common/auth/jks.h"
 #include "common/auth/tls_name.h"
 #include "common/auth/tls_store.h"
@@ -35,7 +35,7 @@ static void read_pem(struct str bytes)
     free(text);
 }
 
-/* Without a password: the hash would stop every mutation. */
+/* Uses no password, because the integrity check would reject every mutation. */
 static void read_jks(struct str bytes)
 {
     struct jks_item item;

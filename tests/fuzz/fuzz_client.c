@@ -1,9 +1,10 @@
-/* What a hostile or broken broker may answer to a client: the target is the broker, on one port.
+/* Responses of a hostile or broken broker to the client library. The target plays the broker, on one port.
  *
- * Input: which call the application makes, the highest version the broker claims to speak, flags, then parts.
- * Each part is the body of the next answer; fetches instead carry the parts as records of topic "topic" in a
- * well-formed answer, unless PLAIN_FETCH is set.  ApiVersions and Metadata are answered properly unless
- * flagged. Behind the last part the broker hangs up. */
+ * Input: the call that the application makes, the highest version that the broker claims to support,
+ * flags, then parts. Each part is the body of the next response. Unless PLAIN_FETCH is set, a Fetch
+ * instead gets a well-formed response with the part as the records of topic "topic". ApiVersions and
+ * Metadata get correct responses unless their flags are set. After the last part, the broker closes the
+ * connection. */
 #include "client/include/penstock/penstock.h"
 #include "common/bug.h"
 #include "protocol/api.h"
@@ -25,7 +26,7 @@
 
 #define CONNECTIONS_MAX   16u
 #define REQUEST_BYTES_MAX 65536u
-#define CALL_TIMEOUT_MS   40 /* of a call nobody answers any more */
+#define CALL_TIMEOUT_MS   40 /* for a call that gets no more responses */
 
 enum flags { OWN_METADATA = 1, OWN_API_VERSIONS = 2, PLAIN_FETCH = 4 };
 
@@ -37,8 +38,8 @@ struct fake {
     struct wire_reader script;
     int16_t version_max;
     unsigned flags;
-    _Atomic bool ended;  /* by the application: no more calls */
-    _Atomic bool silent; /* the script is over */
+    _Atomic bool ended;  /* the application makes no more calls */
+    _Atomic bool silent; /* all parts are used up */
     struct buf answer;
 };
 
@@ -97,7 +98,7 @@ static void answer_metadata(struct fake *fake, int16_t version)
     BUG_ON(message_encode(&metadata_response_schema, version, &response, &fake->answer) != PST_OK);
 }
 
-/* One partition's records, whatever they are; their CRCs fit. */
+/* Responds with arbitrary records for one partition, with corrected CRCs. */
 static void answer_fetch(struct fake *fake, int16_t version, struct str records)
 {
     struct fetch_response_partition_data partition;
@@ -125,7 +126,7 @@ static void answer_fetch(struct fake *fake, int16_t version, struct str records)
     free(bytes);
 }
 
-/* The answer to a request, in fake->answer; false: hang up. */
+/* Builds the response to a request. Returns false to close the connection. */
 static bool make_answer(struct fake *fake, const struct request_header *header)
 {
     struct str part;
@@ -149,7 +150,7 @@ static bool make_answer(struct fake *fake, const struct request_header *header)
     return true;
 }
 
-/* One request of a well-behaved client, whole. */
+/* Reads one whole request from the client, which is well-behaved, and responds. */
 static bool serve_one(struct fake *fake, int fd)
 {
     static uint8_t bytes[REQUEST_BYTES_MAX];
@@ -235,7 +236,7 @@ static void consume(struct pst_client *client, const struct fake *fake)
             idle_ms = 0;
             continue;
         }
-        if (atomic_load(&fake->silent)) /* and what had come is read */
+        if (atomic_load(&fake->silent)) /* and all that arrived has been read */
             break;
         idle_ms += 2;
     }

@@ -1,7 +1,7 @@
-/* Configuration from any text: the daemon's properties file, topic configurations, the client's keys.  What
- * is accepted must be accepted again as it is printed.
+/* Arbitrary configuration text: the broker's properties file, topic settings and client settings. An
+ * accepted value must be accepted again in its printed form.
  *
- * Input: one byte says for whom, the rest is a properties file. */
+ * Input: one byte that selects the kind, then a properties file. */
 #include "broker/options/config_providers.h"
 #include "broker/options/listener_options.h"
 #include "broker/options/listeners.h"
@@ -18,7 +18,7 @@
 
 static struct buf messages;
 
-/* What ${env:PENSTOCK_FUZZ} stands for: no message may show it. */
+/* The value of ${env:PENSTOCK_FUZZ}. No message may show it. */
 #define SECRET_VALUE "(hush)"
 
 static bool has_secret(struct str text)
@@ -34,7 +34,7 @@ static enum pst_status set_option(void *arg, const char *key, const char *value,
 
     (void)line;
     if (strncmp(key, CONFIG_PROVIDERS_KEY, strlen(CONFIG_PROVIDERS_KEY)) == 0)
-        return PST_OK; /* they would read any file there is */
+        return PST_OK; /* config providers could read any file */
     if (options_set(options, key, value, "file:1", &messages) != PST_OK) {
         BUG_ON(messages.length == 0);
         return PST_OK;
@@ -49,7 +49,7 @@ static enum pst_status set_option(void *arg, const char *key, const char *value,
     return PST_OK;
 }
 
-/* Everything that a listener may have of its own. */
+/* Reads every per-listener setting. */
 static void ask_for_all(const struct broker_options *options, const struct listener_addresses *listeners)
 {
     unsigned count;

@@ -1,6 +1,7 @@
-/* penstock dump, the tool for files that are suspect: any bytes under any name of a data directory.
+/* `penstock dump`, which operators run on suspect files: arbitrary bytes under each file name of a data
+ * directory.
  *
- * Input: one byte says which name, another the options, the rest is the file. */
+ * Input: one byte that selects the name, one that selects the options, then the file. */
 #include "client/cli/core/cli.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
@@ -36,7 +37,7 @@ static char *prepare(void)
     return root;
 }
 
-/* The command with its output thrown away; that of the fuzzer stays. */
+/* Runs the command and discards its output, but not the fuzzer's. */
 static int dump(char **argv)
 {
     static FILE *nowhere;

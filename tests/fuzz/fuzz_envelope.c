@@ -26,9 +26,9 @@ static const struct api_versions_response_api_version apis[] = {{API_API_VERSION
 
 static struct api_stage stage;
 static struct fake_node controller;
-static char *root; /* of the metadata */
+static char *root; /* the metadata directory */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct envelope_response envelope; /* lock; points into the input */
+static struct envelope_response envelope; /* protected by `lock`; points into the input */
 
 static bool send_envelope(struct fake_node *node, const struct request_header *header,
                           struct wire_reader *body, struct buf *out)

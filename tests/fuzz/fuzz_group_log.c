@@ -1,5 +1,5 @@
-/* Any records of __consumer_offsets, read into a shard; what was accepted must serve members, and be the same
- * when what the shard writes is read again. */
+/* Loads arbitrary __consumer_offsets records into a shard. The accepted state must serve members, and must
+ * be unchanged after the shard's own records are loaded again. */
 #include "common/bug.h"
 #include "protocol/error_codes.h"
 #include "tests/fuzz/shard_records.h"
@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-#define GROUPS_MAX 4 /* looked at closely */
+#define GROUPS_MAX 4 /* groups that are exercised */
 
 static void serve(struct group_fixture *fixture, const char *group)
 {

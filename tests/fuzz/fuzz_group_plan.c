@@ -1,7 +1,7 @@
-/* The leader of a classic group divides partitions among members that sent anything at all.
+/* The leader of a classic group assigns partitions to members with arbitrary subscriptions.
  *
- * Input: one byte for the strategy and the number of partitions of every topic, then a part for each member:
- * its subscription.  What comes out must be assignments that can be read, each partition at most once. */
+ * Input: one byte for the strategy and the partition count of every topic, then one part per member with
+ * its subscription. The assignments must be decodable, and contain each partition at most once. */
 #include "client/assignor/consumer_protocol.h"
 #include "client/assignor/plan.h"
 #include "common/bug.h"
@@ -36,7 +36,7 @@ static void check_assignments(const struct plan *plan, const struct sync_group_r
     arena_free(arena);
 }
 
-/* Where a member tells its rack: members in three racks or none, partitions in one or two. */
+/* For rack-aware assignment: members are in one of three racks or in none, and partitions in one or two. */
 static void place(struct plan *plan, int32_t partitions)
 {
     static const uint32_t racks[] = {0, 1, 2, 0};

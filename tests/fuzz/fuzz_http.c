@@ -1,7 +1,7 @@
-/* What an identity provider may answer.  However many bytes have come, the library must know whether more are
- * needed.
+/* An identity provider's HTTP response to the client library. For every prefix of it, the library must
+ * know whether more bytes are needed.
  *
- * Input: the answer. */
+ * Input: the response. */
 #include "client/oauth/token_endpoint.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
@@ -24,7 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (size_t step = size / 8 + 1, length = 0; length < size; length += step) {
         part.length = length;
         status = http_response_read(part, false, &early_response, &early);
-        if (status == PST_OK) /* what follows does not change it */
+        if (status == PST_OK) /* later bytes must not change the result */
             BUG_ON(whole != PST_OK || early_response.code != response.code ||
                    !str_equal(buf_view(&early), buf_view(&body)));
         BUG_ON(status != PST_OK && status != PST_AGAIN && whole == PST_OK);

@@ -1,7 +1,7 @@
-/* The first line of requests to the daemon's HTTP server: whatever a path fits, its parts are the same bytes
- * again when they are written anew.
+/* The request targets of the broker's HTTP server. Decoded path segments and parameters must survive being
+ * escaped and decoded again.
  *
- * Input: path and query, as "/api/v1/topics/a%2Fb/settings?find=x+y&limit=3". */
+ * Input: a path and a query, such as "/api/v1/topics/a%2Fb/settings?find=x+y&limit=3". */
 #include "broker/http/http_path.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
@@ -10,7 +10,7 @@
 
 #define ARENA_BYTES (1u << 20)
 
-/* Each byte escaped. */
+/* Percent-escapes every byte. */
 static struct str escape_all(struct str text, struct arena *arena)
 {
     char *escaped = arena_alloc(arena, 3 * text.length + 1);
@@ -50,7 +50,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct str target = str_of_bytes(data, size);
     const char *question = size == 0 ? NULL : memchr(target.at, '?', size);
     size_t length = question == NULL ? size : (size_t)(question - target.at);
-    struct arena *arena = size > 8192 ? NULL : arena_new(ARENA_BYTES); /* no longer line comes so far */
+    struct arena *arena = size > 8192 ? NULL : arena_new(ARENA_BYTES); /* longer inputs are ignored */
     struct http_query query;
 
     if (arena == NULL)

@@ -25,7 +25,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define WAIT_MS           50 /* a stream, or a request that is not complete, is abandoned then */
+#define WAIT_MS           50 /* then a stream or an incomplete request is abandoned */
 #define SETUP_WAIT_MS     60000
 #define INPUTS_PER_BROKER 1000u
 #define BYTES_MAX         (4u << 20)
@@ -77,7 +77,7 @@ static void add_headers(struct str request, const char *headers, struct buf *to)
     buf_append_str(to, str_of_bytes(request.at + line, request.length - line));
 }
 
-/* Returns the first response's status; 0: there was none in time.  `headers` NULL: nothing is added. */
+/* Returns the first response's status, or 0 on a timeout. Adds no headers if `headers` is NULL. */
 static int send_request(const struct target *target, struct str request, const char *headers, int wait_ms)
 {
     struct pollfd peer = {.fd = connect_to_http(target), .events = POLLIN};

@@ -1,9 +1,9 @@
-/* A leader's responses to the fetcher of a follower with a real log.  The log must keep its offsets in order,
- * and open again with the same end.
+/* A leader's responses to the fetcher of a follower with a real log. The log must keep its offsets in
+ * order, and reopen with the same end offset.
  *
- * Input: parts, each one byte of enum event and the body of a response to the request that is under way
- * (Fetch 18 or ListOffsets 11).  The partition is "t"-0 with topic id 01 00 ..., in leader epoch 0.  Batches
- * get the CRC they need. This file stands in for broker/peers. */
+ * Input: parts, each one byte of enum event and the body of a response to the request in flight (Fetch 18
+ * or ListOffsets 11). The partition is "t"-0 with topic id 01 00 ..., in leader epoch 0. The target
+ * corrects the CRCs of batches. This file replaces the peers module. */
 #include "broker/metadata/image/image.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/registry.h"
@@ -33,13 +33,13 @@ enum event { RESPONSE, BROKEN_CONNECTION, RESPONSE_AFTER_NEW_EPOCH, EVENT_COUNT 
 
 static const struct uuid topic_id = {.bytes = {1}};
 
-/* ---- the peers: the main thread is theirs, while no worker runs ---- */
+/* ---- fake peers: they run on the main thread, while no worker runs ---- */
 
 static struct reactor reactor;
 static struct mail *mails[MAILS_MAX];
 static _Atomic unsigned mail_count;
 static struct peer_line {
-    struct peer_request *request; /* under way; NULL: none */
+    struct peer_request *request; /* the request in flight, or NULL */
 } lines[2];
 static unsigned line_count;
 
@@ -208,7 +208,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (workers == NULL) {
         logger_set_fd(open("/dev/null", O_WRONLY | O_CLOEXEC));
-        temp_dir_remove(fuzz_temp_dir()); /* chooses the place of the fixture's directory, too */
+        temp_dir_remove(fuzz_temp_dir()); /* also selects where the fixture's directory goes */
         BUG_ON(options_init(&options) != PST_OK || workers_new("fetch", 1, &workers) != PST_OK);
     }
     log_fixture_init(&fixture);

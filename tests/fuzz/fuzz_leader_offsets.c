@@ -1,8 +1,8 @@
-/* Other brokers' responses when the console asks them for offsets.  An offset that arrives must be one that
- * the partition's leader has sent for that very partition, without an error.
+/* Other brokers' responses to the console's ListOffsets requests. A reported offset must be one that the
+ * partition's leader has sent for that partition, without an error.
  *
- * Input: parts, each the body of a ListOffsets response.  Topics "a" and "b" have three partitions, led by
- * brokers 2, 3 and 2.  This file stands in for broker/peers and the metadata. */
+ * Input: parts, each the body of a ListOffsets response. Topics "a" and "b" have three partitions, led by
+ * brokers 2, 3 and 2. This file replaces the peers module and the metadata. */
 #include "broker/admin/stats/leader_offsets.h"
 #include "broker/metadata/image/image.h"
 #include "broker/metadata/metadata.h"
@@ -83,7 +83,7 @@ void peers_ask(struct peers *peers, int32_t broker_id, struct peer_request *requ
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct api_env env = {.node_id = 1, .peers = (void *)&parts /* any pointer: there is a cluster */};
+    struct api_env env = {.node_id = 1, .peers = (void *)&parts /* non-NULL means a cluster */};
     int64_t received[TOPICS][PARTITIONS][ASKERS];
     struct leader_offsets offsets;
 

@@ -1,8 +1,8 @@
-/* A partition's directory with anything in its files, opened as after a crash or after a clean stop: it must
- * open or be refused, serve whole batches with offsets that rise, take a new batch, and be the same after the
- * next start, also when it has been compacted.
+/* A partition directory with arbitrary files, opened as after a crash or a clean shutdown. Unless the log
+ * is refused, it must serve whole batches with increasing offsets, accept a new batch, and be unchanged
+ * after a restart, also after compaction.
  *
- * Input: flags, recovery point, then files: kind and base offset (one byte each), int16 length, bytes. */
+ * Input: flags, the recovery point, then files: kind and base offset (one byte each), int16 length, bytes. */
 #include "broker/log/compaction/compaction.h"
 #include "broker/log/log_internal.h"
 #include "common/bug.h"
@@ -20,7 +20,7 @@
 enum flags { STOPPED_CLEANLY = 1, SEAL_BATCHES = 2 };
 
 static struct log_fixture fixture;
-static bool all_verified; /* else there may be damage, which is told, not cut: a reader meets it */
+static bool all_verified; /* if false, readers may meet damage, which is reported and not truncated */
 
 static void write_files(struct wire_reader *reader, bool seal)
 {
@@ -53,7 +53,7 @@ static void write_files(struct wire_reader *reader, bool seal)
     }
 }
 
-/* The next batches through the fetch path; returns the offset after them. */
+/* Reads the next batches through the fetch path. Returns the offset after them. */
 static int64_t read_slice(struct log *log, int64_t at, int64_t end)
 {
     static uint8_t bytes[READ_BYTES_MAX];
@@ -70,7 +70,7 @@ static int64_t read_slice(struct log *log, int64_t at, int64_t end)
         return end;
     }
     BUG_ON(status != PST_OK);
-    if (slice.length_bytes == 0) { /* nothing but holes up to the end */
+    if (slice.length_bytes == 0) { /* only offset gaps remain */
         segment_unref(slice.segment);
         return end;
     }
@@ -139,7 +139,7 @@ static void append_one(struct log *log)
     free(append.bytes);
 }
 
-/* Everything sealed, and twice: the second round reads what the first has written. */
+/* Compacts all sealed segments twice, so that the second round reads the output of the first. */
 static void compact(struct log *log)
 {
     const struct compaction_settings settings = {

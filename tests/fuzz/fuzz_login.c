@@ -1,6 +1,7 @@
-/* What strangers send to be let in: tokens of every mechanism, and the settings that name accounts and keys.
+/* Input from unauthenticated clients: the tokens of every SASL mechanism. Also the settings that hold
+ * credentials and keys.
  *
- * Input: one byte says what the rest is; tokens of one exchange are parts. */
+ * Input: one byte that selects the kind. The tokens of one exchange are parts. */
 #include "broker/security/sasl/sasl_oauth.h"
 #include "broker/security/sasl/sasl_plain.h"
 #include "common/auth/scram.h"
@@ -12,7 +13,7 @@
 #define BYTES_MAX (8u << 20)
 #define NOW_MS    INT64_C(1800000000000)
 
-/* Everything that ends has said who or why, in text. */
+/* An exchange that ends must yield a user name or an error message. */
 static void exchange_tokens(struct sasl_mechanism *mechanism, struct wire_reader *reader)
 {
     struct sasl_exchange *exchange = mechanism->begin(mechanism);
@@ -58,7 +59,7 @@ static void log_in_by_token(struct wire_reader *reader)
     buf_free(&reason);
 }
 
-/* A server that knows every user, and a client that believes every server. */
+/* Uses a server that knows every user, and a client that trusts every server. */
 static void log_in_by_scram(struct wire_reader *reader)
 {
     static const struct scram_keys keys;
@@ -74,7 +75,7 @@ static void log_in_by_scram(struct wire_reader *reader)
         BUG_ON(server.user.length == 0);
         BUG_ON(scram_server_challenge(&server, &keys, nonce, 4096, nonce, &answer) != PST_OK);
         if (fuzz_next_part(reader, &token))
-            BUG_ON(scram_server_verify(&server, token, &answer) == PST_OK); /* nobody has such keys */
+            BUG_ON(scram_server_verify(&server, token, &answer) == PST_OK); /* no password has these keys */
     }
     scram_server_end(&server);
     buf_reset(&answer);

@@ -1,5 +1,5 @@
-/* Any message from any bytes: "<name> <version>\n<body>".  What decodes must encode, and decode to the same
- * again. */
+/* Decodes any message from arbitrary bytes. The input is the message's name, a space, its version, a
+ * newline and the body. A message that decodes must encode, and decode to the same message again. */
 #include "common/bug.h"
 #include "protocol/schemas.h"
 #include "tests/fuzz/fuzz.h"
@@ -20,7 +20,7 @@ static const struct message_schema *find_schema(struct str name)
     return NULL;
 }
 
-/* Splits the first line off. */
+/* Parses the first line. */
 static bool read_head(struct str input, const struct message_schema **ret_schema, int16_t *ret_version,
                       struct str *ret_body)
 {
@@ -70,7 +70,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     status = message_encode(schema, version, message, &once);
     BUG_ON(status != PST_OK);
     message = decode(schema, version, buf_view(&once), arena, &status);
-    if (status == PST_FULL) /* the arena holds both */
+    if (status == PST_FULL) /* the arena holds both messages */
         goto out;
     BUG_ON(status != PST_OK);
     BUG_ON(message_encode(schema, version, message, &twice) != PST_OK);

@@ -1,8 +1,8 @@
-/* A metadata log of any content: it must be refused, or give an image that a snapshot keeps.
+/* A metadata log with arbitrary content. It must be refused, or yield an image that survives a snapshot.
  *
- * Input: one byte, then parts.  Bit 0 clear: the parts are record values, which are put into one batch each.
- * Set: the parts are whole files, the segment and, if there is a second, a snapshot; their batches get the
- * CRC they need. */
+ * Input: one byte, then parts. If bit 0 is clear, the parts are record values, and each gets its own
+ * batch. If it is set, the parts are whole files: the segment and, optionally, a snapshot. The target
+ * corrects the CRCs of their batches. */
 #include "broker/reconfig/config_rules.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
@@ -33,7 +33,8 @@ static void put_sealed(const char *name, struct str content)
     free(bytes);
 }
 
-/* One batch a value; the first must be a leader change, which the reader takes as any control record. */
+/* Writes one batch per value. The first batch must be a leader change, for which the reader accepts any
+ * control record. */
 static void put_records(struct wire_reader *reader)
 {
     static struct record_batch_builder *builder;
@@ -78,7 +79,7 @@ static struct metadata *open_metadata(void)
 
     config_rules_fill(&settings.rules, &context);
     status = metadata_open(&settings, &md, &text);
-    BUG_ON(status != PST_OK && text == NULL && status != PST_NOMEM); /* an operator must be told */
+    BUG_ON(status != PST_OK && text == NULL && status != PST_NOMEM); /* the operator needs a message */
     free(text);
     return md;
 }

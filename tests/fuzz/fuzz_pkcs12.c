@@ -1,6 +1,6 @@
-/* Binary files of TLS: PKCS12 as key store and as trust store, and CRLs.
+/* Binary TLS files: PKCS12 key stores and trust stores, and CRLs.
  *
- * Input: the file.  Stores without a MAC and without encryption let mutations reach the bags. */
+ * Input: the file. Stores without a MAC and without encryption let mutations reach the bags. */
 #include "common/auth/tls.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
@@ -10,8 +10,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-/* An octet string (the salt) of up to 20 bytes, then an integer of more than two bytes: such an iteration
- * count only makes the run slow. */
+/* Detects an octet string (the salt) of up to 20 bytes followed by an integer of more than two bytes. Such
+ * an iteration count only slows the run down. */
 static bool has_many_iterations(const uint8_t *data, size_t size)
 {
     for (size_t i = 0; i + 1 < size; i++) {

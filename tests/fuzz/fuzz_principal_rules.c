@@ -1,4 +1,4 @@
-/* ssl.principal.mapping.rules: whatever is accepted must name users without harm, and within its limits.
+/* ssl.principal.mapping.rules: accepted rules must map any subject safely and within their limits.
  *
  * Input: the rules, a newline, the subject of a certificate. */
 #include "broker/security/principal_rules.h"

@@ -1,7 +1,8 @@
-/* Answers of controllers to a broker that reads their log, one after the other: batches come out in order,
- * once, and none is lost between two.
+/* A sequence of controller responses to a broker that fetches the metadata log. Batches must come out in
+ * order, exactly once and without gaps.
  *
- * Input: parts, each the body of a Fetch response of version 18; their batches get the CRC they need. */
+ * Input: parts, each the body of a version 18 Fetch response. The target corrects the CRCs of their
+ * batches. */
 #include "broker/metadata/quorum_tail.h"
 #include "common/bug.h"
 #include "tests/fuzz/fuzz.h"
@@ -21,7 +22,7 @@ static void check_committed(struct list *committed, int64_t *next_offset)
     tail_batches_free(committed);
 }
 
-/* False: reading ends here. */
+/* Returns false if fetching ends here. */
 static bool take_answer(struct quorum_tail *tail, struct str body, int64_t *next_offset)
 {
     struct frame_ref *frame = frame_ref_new(body.length);

@@ -1,5 +1,5 @@
-/* One record batch as a hostile producer sends it: the header, the survey the broker makes, and the walk a
- * consumer makes must agree, in bounded memory.  The CRC is made to fit. */
+/* One record batch from a hostile producer. The header, the broker's validation and a consumer's iteration
+ * must agree, in bounded memory. The target corrects the CRC. */
 #include "common/bug.h"
 #include "protocol/record_batch.h"
 #include "tests/fuzz/fuzz.h"
@@ -8,7 +8,8 @@
 
 #define INFLATED_MAX (1u << 20)
 
-/* Reads every record and header.  Whether all are well-formed, and numbered as a producer has to. */
+/* Reads every record and header. Returns whether all are well-formed and numbered as a producer must
+ * number them. */
 static bool walk(const uint8_t *bytes, const struct record_batch_info *info)
 {
     struct record_walker *walker;
@@ -50,7 +51,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         goto out;
     BUG_ON(!record_batch_crc_fits(bytes, info.size_bytes));
     surveyed = record_batch_survey(bytes, info.size_bytes, INFLATED_MAX, 0, INT64_MAX, &survey);
-    if (info.record_count > 0) /* without records there may be no stream to inflate */
+    if (info.record_count > 0) /* an empty batch may have no compressed stream */
         BUG_ON(walk(bytes, &info) != (surveyed == PST_OK));
     if (record_batch_find_time(bytes, info.size_bytes, INFLATED_MAX, info.base_timestamp_ms, &offset,
                                &timestamp_ms) == PST_OK)

@@ -1,6 +1,6 @@
-/* Patterns of subscriptions: whatever text is accepted must match names without harm, and within its limits.
+/* Subscription patterns: an accepted pattern must match any topic name safely and within its limits.
  *
- * Input: the pattern, a newline, names of topics separated by blanks. */
+ * Input: the pattern, a newline, topic names separated by spaces. */
 #include "common/bug.h"
 #include "common/text/regex.h"
 #include "tests/fuzz/fuzz.h"
@@ -23,7 +23,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (int names = 0; names < 8 && left.length > 0; names++) {
         const char *blank = memchr(left.at, ' ', left.length);
         size_t length = blank == NULL ? left.length : (size_t)(blank - left.at);
-        char name[249]; /* as long as a topic's may be, and of its characters */
+        char name[249]; /* a topic name's maximum length; holds only legal characters */
         size_t count = 0;
 
         for (size_t i = 0; i < length && count < sizeof name; i++)

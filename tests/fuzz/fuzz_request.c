@@ -1,8 +1,8 @@
-/* What a client may send to a running broker: frames of any content, and bytes that are no frames.  Every
- * answer must be one the protocol knows, and the broker must live and stop cleanly.
+/* Arbitrary frames, and unframed bytes, sent to a running broker. Every response must be well-formed, and
+ * the broker must survive and stop cleanly.
  *
- * Input: one byte; bit 0 set: the rest goes out as it is.  Clear: the rest are parts, each a frame without
- * its length.  The broker has the topic "topic" with two partitions. */
+ * Input: one byte. If bit 0 is set, the rest is sent unchanged. Otherwise the rest is parts, each a frame
+ * without its length. The broker has the topic "topic" with two partitions. */
 #include "broker/broker.h"
 #include "common/bug.h"
 #include "common/os/logger.h"

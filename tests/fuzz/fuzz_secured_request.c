@@ -1,8 +1,8 @@
-/* Frames sent to a broker with SASL, an authorizer and quotas, before a login and after one.
+/* Frames sent to a broker with SASL, an authorizer and quotas, before and after authentication.
  *
- * Input: one byte, then parts, each a frame without its length.  The byte says who logs in first: 0 nobody, 1
- * bob (no rights), 2 alice (may read and write "topic" and use any group or transactional id, within quotas),
- * 3 a super user. */
+ * Input: one byte, then parts, each a frame without its length. The byte selects the user who
+ * authenticates first: 0 none, 1 bob (no permissions), 2 alice (may read and write "topic" and use any
+ * group or transactional id, within quotas), 3 a super user. */
 #include "broker/broker.h"
 #include "common/bug.h"
 #include "common/os/logger.h"
@@ -87,7 +87,7 @@ static void allow_alice(struct talk *talk, enum acl_resource resource, const cha
     talk_ask(talk, API_CREATE_ACLS, 1, &request);
 }
 
-/* Low enough that some inputs are throttled. */
+/* Sets quotas low enough that some inputs are throttled. */
 static void limit_alice(struct talk *talk)
 {
     struct alter_client_quotas_request_entity_data alice = {STR_LITERAL("user"), STR_LITERAL("alice")};

@@ -1,6 +1,7 @@
-/* The small files of a data directory, each from any bytes: what is read must be written and read the same.
+/* The small files of a data directory, with arbitrary content. Content that parses must be unchanged after
+ * it is written and read again.
  *
- * Input: one byte says which file, the rest is its content. */
+ * Input: one byte that selects the file, then its content. */
 #include "broker/log/files/checkpoint.h"
 #include "broker/log/files/epoch_cache.h"
 #include "broker/log/files/meta_properties.h"
@@ -76,7 +77,7 @@ static void check_meta_properties(struct str text)
 
     if (meta_properties_parse(text, &properties, &reason) != PST_OK)
         return;
-    if (properties.cluster_id[0] == '\0' || properties.node_id == NO_NODE_ID) /* of version 0 only */
+    if (properties.cluster_id[0] == '\0' || properties.node_id == NO_NODE_ID) /* possible only in version 0 */
         return;
     BUG_ON(meta_properties_save(&posix_files, dir, &properties) != PST_OK);
     BUG_ON(meta_properties_load(dir, &again, &reason) != PST_OK);

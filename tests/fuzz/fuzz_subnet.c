@@ -1,4 +1,4 @@
-/* The host of an ACL: a subnet that is accepted holds its own address.
+/* The host of an ACL: an accepted subnet must contain its own address.
  *
  * Input: the host. */
 #include "broker/security/acl/subnet.h"

@@ -1,5 +1,5 @@
-/* Any records of __transaction_state, read into a shard; what was accepted must serve producers, end what was
- * left in the middle, and be the same when what the shard writes is read again. */
+/* Loads arbitrary __transaction_state records into a shard. The accepted state must serve producers,
+ * complete unfinished transactions, and be unchanged after the shard's own records are loaded again. */
 #include "broker/txn/kind.h"
 #include "broker/txn/markers.h"
 #include "broker/txn/requests.h"

@@ -1,6 +1,6 @@
-/* Runs a fuzz target over kept inputs, with any compiler: replay FILE|DIRECTORY...
+/* Runs a fuzz target on saved inputs, with any compiler: replay FILE|DIRECTORY...
  *
- * What libFuzzer's own main does with files; for make check, where there may be no clang. */
+ * It does what libFuzzer's main does with files, for `make check` on machines without clang. */
 #include "tests/fuzz/fuzz.h"
 
 #include "common/os/file_ops.h"
@@ -20,13 +20,13 @@ static void replay(const char *path)
 
     if (file_read_all(path, INPUT_BYTES_MAX, &content, &length) != PST_OK)
         errx(1, "%s: cannot be read", path);
-    exact = malloc(length); /* without the NUL after it, so that a sanitizer sees a byte too far */
+    exact = malloc(length); /* no terminating NUL, so that a sanitizer sees a read past the end */
     if (exact == NULL && length > 0)
         errx(1, "out of memory");
     if (length > 0)
         memcpy(exact, content, length);
     free(content);
-    printf("%s\n", path); /* the last line names the culprit */
+    printf("%s\n", path); /* after a crash, the last line names the input */
     fflush(stdout);
     LLVMFuzzerTestOneInput(exact, length);
     free(exact);

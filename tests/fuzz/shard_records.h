@@ -1,12 +1,13 @@
-/* Records of a coordinator's topic from an input: parts, key and value in turns; an empty value is a
- * tombstone. */
+/* Turns an input into records of a coordinator's topic. The parts alternate between key and value, and an
+ * empty value is a tombstone. */
 #ifndef PENSTOCK_TESTS_FUZZ_SHARD_RECORDS_H
 #define PENSTOCK_TESTS_FUZZ_SHARD_RECORDS_H
 
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/group_fixture.h"
 
-/* Reads them into the shard.  False: damage, which ends the loading of a partition. */
+/* Loads the records into the shard. Returns false on a corrupt record, which ends the loading of a
+ * partition. */
 static inline bool replay_records(struct group_fixture *fixture, struct wire_reader *reader)
 {
     struct record_batch_info batch = {0};

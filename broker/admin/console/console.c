@@ -17,7 +17,7 @@ static const struct {
     {".svg", "image/svg+xml"},
 };
 
-/* NULL: no file that browsers get. */
+/* Returns the content type, or NULL if the file is not meant for browsers. */
 static const char *type_of(struct str name)
 {
     for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
@@ -38,7 +38,7 @@ static const struct console_file *find_file(struct str name)
     return NULL;
 }
 
-/* The name is one of the program's own files: nothing else in the directory can be asked for. */
+/* `name` is one of the embedded files, so a client cannot request anything else from the directory. */
 static void send_from_directory(struct http_call *call, const char *directory, const char *name)
 {
     char path[4096];
@@ -72,7 +72,7 @@ static void send_console_file(struct http_call *call, struct str name)
         return;
     }
     http_header(call, "ETag", file->etag);
-    http_header(call, "Cache-Control", "no-cache"); /* kept, and asked for again by its tag */
+    http_header(call, "Cache-Control", "no-cache"); /* browsers cache the file and revalidate it by ETag */
     http_header(call, "Vary", "Accept-Encoding");
     if (str_equal(call->if_none_match, str_of(file->etag))) {
         http_respond(call, 304, type_of(name));

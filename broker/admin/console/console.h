@@ -1,4 +1,4 @@
-/* The console's page and its scripts, which hold no data: those are behind the JSON API. */
+/* Serves the console's page and scripts. They contain no broker data; that comes from the JSON API. */
 #ifndef PENSTOCK_BROKER_ADMIN_CONSOLE_CONSOLE_H
 #define PENSTOCK_BROKER_ADMIN_CONSOLE_CONSOLE_H
 
@@ -6,11 +6,11 @@
 
 struct http_call;
 
-/* Made from broker/admin/console by make. */
+/* The build generates these from the files in broker/admin/console. */
 struct console_file {
     const char *name;
     const char *etag;            /* changes with the content */
-    const unsigned char *packed; /* by gzip */
+    const unsigned char *packed; /* gzipped */
     size_t packed_length;
 };
 

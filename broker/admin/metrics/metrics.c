@@ -48,11 +48,11 @@ static int64_t resident_bytes(void)
     return pages * sysconf(_SC_PAGESIZE);
 }
 
-/* -1: unknown. */
+/* Returns -1 if the number is unknown. */
 static int64_t open_files(void)
 {
     DIR *dir = opendir("/proc/self/fd");
-    int64_t count = -4; /* ".", "..", the directory itself; and counting begins at 0 */
+    int64_t count = -4; /* excludes ".", "..", the descriptor of `dir` and the last turn of the loop */
 
     if (dir == NULL)
         return -1;
@@ -265,7 +265,7 @@ static void write_quotas(const struct quotas *quotas, struct buf *to)
     }
 }
 
-/* ---- the answers ---- */
+/* ---- handlers ---- */
 
 void answer_metrics(struct http_call *call)
 {

@@ -1,11 +1,11 @@
-/* The broker's metrics in the text format of Prometheus. */
+/* The broker's metrics in the Prometheus text format. */
 #ifndef PENSTOCK_BROKER_ADMIN_METRICS_METRICS_H
 #define PENSTOCK_BROKER_ADMIN_METRICS_METRICS_H
 
 struct http_call;
 
 void answer_metrics(struct http_call *call); /* GET /metrics */
-/* GET /metrics/partitions: what grows with partitions and groups, for a slower scrape. */
+/* GET /metrics/partitions: the series that grow with partitions and groups, for a less frequent scrape. */
 void answer_partition_metrics(struct http_call *call);
 
 #endif

@@ -6,7 +6,7 @@
 
 struct log_manager;
 
-/* Any thread; may wait for the file systems. */
+/* Thread: any. May block on the file systems. */
 void metrics_write_dirs(struct log_manager *logs, struct buf *to);
 
 #endif

@@ -1,12 +1,12 @@
-/* Metrics of consumer groups, from one look at all of them. */
+/* Metrics of consumer groups, from one snapshot of all groups. */
 #ifndef PENSTOCK_BROKER_ADMIN_METRICS_METRICS_GROUPS_H
 #define PENSTOCK_BROKER_ADMIN_METRICS_METRICS_GROUPS_H
 
 #include "broker/admin/stats/lag_snapshot.h"
 
-/* By group and topic.  May read from the disk how old records are. */
+/* Writes the metrics by group and topic. May read record timestamps from disk. */
 void metrics_write_groups(const struct group_look *look, struct buf *to);
-/* By partition, too. */
+/* Writes the metrics by group, topic and partition. */
 void metrics_write_group_partitions(const struct group_look *look, struct buf *to);
 
 #endif

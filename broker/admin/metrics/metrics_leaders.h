@@ -6,7 +6,7 @@
 
 struct api_env;
 
-/* A partition is reported by its leader.  While it has none, every broker reports it. */
+/* Only the leader reports a partition. While there is no leader, every broker reports it. */
 void metrics_write_leaders(const struct api_env *api, struct buf *to);
 
 #endif

@@ -13,7 +13,7 @@ struct seen_partition {
     const struct metadata_topic *topic;
     const struct log_dir *dir;
     int32_t index;
-    bool known; /* else it has no log, and all that follows is 0 */
+    bool known; /* false if the partition has no log; its offsets and size are then 0 */
     bool offline;
     bool mapped;
     int64_t start;
@@ -23,7 +23,7 @@ struct seen_partition {
     int64_t read_bytes;
 };
 
-/* The partitions of a topic are neighbours. */
+/* The partitions of a topic are adjacent. */
 struct partition_look {
     const struct admin *admin;
     const struct metadata_image *image;
@@ -32,7 +32,7 @@ struct partition_look {
     struct seen_partition at[];
 };
 
-/* ---- looking ---- */
+/* ---- taking the snapshot ---- */
 
 static void look_at_partition(struct registry *registry, struct seen_partition *seen)
 {
@@ -60,7 +60,7 @@ static void look_at_partition(struct registry *registry, struct seen_partition *
     partition_unref(partition);
 }
 
-/* What other brokers have they tell themselves. */
+/* Includes only local replicas; other brokers report their own. */
 static bool look_at_partitions(void *arg, const struct metadata_topic *topic)
 {
     struct partition_look *look = arg;
@@ -106,12 +106,13 @@ void partition_look_free(struct partition_look *look)
 struct topic_sums {
     int64_t partitions;
     int64_t size_bytes;
-    int64_t written_records; /* -1: unknown, and a sum of the others would look like a restart */
+    /* -1 if a partition is unknown, since a partial sum would look like a counter reset */
+    int64_t written_records;
     int64_t written_bytes;
     int64_t read_bytes;
 };
 
-/* Of the topic that begins at *at, which moves on to the next one. */
+/* Sums the topic whose partitions start at *at, and moves *at to the next topic. */
 static struct topic_sums sum_topic(const struct partition_look *look, size_t *at)
 {
     const struct metadata_topic *topic = look->at[*at].topic;

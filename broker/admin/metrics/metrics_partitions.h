@@ -1,4 +1,4 @@
-/* Metrics of topics, partitions and log directories, from one look at all logs. */
+/* Metrics of topics, partitions and log directories, from one snapshot of all logs. */
 #ifndef PENSTOCK_BROKER_ADMIN_METRICS_METRICS_PARTITIONS_H
 #define PENSTOCK_BROKER_ADMIN_METRICS_METRICS_PARTITIONS_H
 
@@ -7,13 +7,13 @@
 struct admin;
 struct partition_look;
 
-/* NULL: out of memory.  Thread: one that may block for a moment. */
+/* Returns NULL if out of memory. Thread: any that may block briefly. */
 struct partition_look *partition_look_new(const struct admin *admin);
-void partition_look_free(struct partition_look *look); /* NULL is fine */
+void partition_look_free(struct partition_look *look); /* accepts NULL */
 
 void metrics_write_topics(const struct partition_look *look, struct buf *to);
 void metrics_write_partitions(const struct partition_look *look, struct buf *to);
-/* What the logs take in each directory. */
+/* Writes the total size of the logs in each directory. */
 void metrics_write_dir_sizes(const struct partition_look *look, struct buf *to);
 
 #endif

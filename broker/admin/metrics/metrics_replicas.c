@@ -12,7 +12,7 @@
 
 #include <stdlib.h>
 
-/* What another broker lacks of all that is led here. */
+/* The total lag of one follower over the partitions that this broker leads. */
 struct follower_lag {
     int64_t records;
     bool known;
@@ -21,17 +21,17 @@ struct follower_lag {
 struct replica_counts {
     const struct api_env *api;
     const struct metadata_image *image;
-    /* as the metadata has it */
+    /* from the metadata */
     int64_t led;
     int64_t followed;
     int64_t under_replicated;
     int64_t reassigning;
     int64_t leaderless; /* in the whole cluster */
-    /* as the partitions know it */
+    /* from the local partitions */
     int64_t under_min;
     int64_t at_min;
     int64_t own_lag_max;
-    struct follower_lag *lags; /* by the brokers of the image; NULL: out of memory */
+    struct follower_lag *lags; /* indexed like the image's brokers; NULL if out of memory */
 };
 
 /* ---- counting ---- */
@@ -77,7 +77,7 @@ static void count_progress(struct partition *partition, void *arg)
     struct partition_progress progress;
 
     counts->under_min += partition_check_write(partition, true) == KAFKA_NOT_ENOUGH_REPLICAS;
-    if (counts->api->peers == NULL) /* alone: no other replica is ever missed */
+    if (counts->api->peers == NULL) /* standalone: there are no other replicas */
         return;
     partition_get_progress(partition, &progress);
     if (progress.role == REPLICA_LEADS)
@@ -88,7 +88,7 @@ static void count_progress(struct partition *partition, void *arg)
         add_follower_lag(counts, &progress.followers[i]);
 }
 
-/* ---- telling ---- */
+/* ---- writing ---- */
 
 static void write_by_label(struct buf *to, const char *name, const char *label, const char *value,
                            int64_t number)

@@ -1,4 +1,5 @@
-/* Metrics of replication: what this broker leads and follows, and what lacks a replica or a leader. */
+/* Replication metrics: the partitions that this broker leads and follows, and those that are
+ * under-replicated or have no leader. */
 #ifndef PENSTOCK_BROKER_ADMIN_METRICS_METRICS_REPLICAS_H
 #define PENSTOCK_BROKER_ADMIN_METRICS_METRICS_REPLICAS_H
 

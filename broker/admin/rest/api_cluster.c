@@ -18,11 +18,11 @@
 
 #define QUORUM_VERSION    2
 #define QUORUM_TIMEOUT_MS 2000
-#define SILENT_MS         10000 /* a controller that has not fetched for so long is missing */
+#define SILENT_MS         10000 /* a controller that has not fetched for this long counts as missing */
 
 /* ---- brokers ---- */
 
-/* One that is registered, or that has replicas and is not. */
+/* Totals for a broker that is registered or has replicas. */
 struct broker_sums {
     int32_t id;
     int64_t leads;
@@ -41,7 +41,7 @@ struct cluster_sums {
     bool failed;
 };
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 static struct broker_sums *sums_of_broker(struct cluster_sums *sums, int32_t id)
 {
     for (unsigned i = 0; i < sums->broker_count; i++) {
@@ -100,7 +100,7 @@ static void add_log_bytes(struct partition *partition, void *arg)
     partition_leave(partition, visit);
 }
 
-/* Others know by themselves. */
+/* Returns the size of this broker's logs. The sizes on other brokers are not known here. */
 static int64_t own_bytes(const struct api_env *api)
 {
     int64_t bytes = 0;
@@ -118,7 +118,8 @@ static const char *broker_state(const struct metadata_broker *broker)
     return broker->shutting_down ? "leaving" : "online";
 }
 
-/* Where the other brokers reach it; a broker alone has no such name for a listener. */
+/* Returns the inter-broker address, or else the first endpoint, since a standalone broker has no
+ * inter-broker listener. */
 static struct str broker_address(const struct http_call *call, const struct metadata_broker *broker)
 {
     const struct metadata_endpoint *endpoint;
@@ -197,7 +198,8 @@ void answer_cluster(struct http_call *call)
 
 /* ---- controllers ---- */
 
-/* Until then nobody is asked again: each question would hold one of the few workers until its time is up. */
+/* After a failure, no DescribeQuorum is sent until this time, because each would block one of the few
+ * workers until its timeout. */
 static _Atomic int64_t silent_until_us;
 
 static const struct describe_quorum_response_partition_data *ask_quorum(struct http_call *call)
@@ -223,7 +225,7 @@ static const struct describe_quorum_response_partition_data *ask_quorum(struct h
                : NULL;
 }
 
-/* When the active controller has answered, by its own clock. */
+/* Returns the time of the response by the active controller's clock, or -1. */
 static int64_t quorum_time_ms(const struct describe_quorum_response_partition_data *quorum)
 {
     for (int32_t i = 0; i < quorum->current_voters_count; i++) {

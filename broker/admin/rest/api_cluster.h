@@ -1,4 +1,4 @@
-/* GET /cluster and /cluster/controllers: the nodes. */
+/* /api/v1/cluster and /api/v1/cluster/controllers: the cluster's brokers and controllers. */
 #ifndef PENSTOCK_BROKER_ADMIN_REST_API_CLUSTER_H
 #define PENSTOCK_BROKER_ADMIN_REST_API_CLUSTER_H
 

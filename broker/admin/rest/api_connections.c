@@ -11,7 +11,8 @@
 #include <inttypes.h>
 #include <semaphore.h>
 
-/* Connections are named "LOOP-ID": their loop finds them by that, and a page begins after one. */
+/* A connection's id in the API is "LOOP-ID". It locates the connection, and serves as the cursor for
+ * paging. */
 struct place {
     int64_t loop;
     int64_t id;
@@ -26,7 +27,7 @@ static bool read_place(struct str text, struct place *ret)
            ret->loop >= 0 && ret->id >= 0;
 }
 
-/* What is done on a loop's thread while the handler waits, so that it may use the call. */
+/* A task that runs on an event loop's thread. The handler waits meanwhile, so the task may use the call. */
 struct loop_visit {
     struct mail mail;
     struct loop *loop;
@@ -51,21 +52,21 @@ static void visit_loop(struct loop *loop, int64_t after, bool (*fn)(struct conn 
 
     sem_init(&visit.done, 0, 0);
     loop_post(loop, &visit.mail);
-    while (sem_wait(&visit.done) != 0) /* a signal */
+    while (sem_wait(&visit.done) != 0) /* interrupted by a signal */
         ;
     sem_destroy(&visit.done);
 }
 
-/* ---- the list ---- */
+/* ---- listing ---- */
 
 struct conn_page {
     struct http_call *call;
-    struct api_list list; /* what is looked for; it gets no items */
+    struct api_list list; /* holds only the `find` filter, and no items */
     struct place after;
     unsigned loop;
-    int64_t total; /* of all that are looked for */
-    int64_t left;  /* that it has room for */
-    char last[48]; /* id of the last one in it */
+    int64_t total; /* connections that match the filter */
+    int64_t left;  /* free slots on the page */
+    char last[48]; /* id of the last connection on the page */
     bool more;
 };
 
@@ -105,7 +106,7 @@ static bool put_conn(struct conn *conn, void *arg)
         return true;
     if (page->left == 0) {
         page->more = true;
-        return page->list.find.length > 0; /* else the total is known without counting */
+        return page->list.find.length > 0; /* without a filter, the total needs no counting */
     }
     page->left--;
     snprintf(page->last, sizeof page->last, "%u-%" PRIu64, page->loop, facts.id);
@@ -150,7 +151,7 @@ void answer_connections(struct http_call *call)
     api_respond(call);
 }
 
-/* ---- closing one ---- */
+/* ---- closing ---- */
 
 struct conn_end {
     struct http_call *call;

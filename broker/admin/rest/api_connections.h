@@ -1,4 +1,4 @@
-/* /api/v1/connections: who is connected, with what, and how to end it. */
+/* /api/v1/connections: lists client connections and closes them. */
 #ifndef PENSTOCK_BROKER_ADMIN_REST_API_CONNECTIONS_H
 #define PENSTOCK_BROKER_ADMIN_REST_API_CONNECTIONS_H
 

@@ -1,4 +1,4 @@
-/* /api/v1/dirs: what lies in which log directory. */
+/* /api/v1/dirs: the log directories and the topics in them. */
 #include "broker/admin/rest/api_overview.h"
 #include "broker/admin/stats/topic_facts.h"
 #include "broker/http/api_read.h"
@@ -15,7 +15,7 @@ struct dir_contents {
     struct http_call *call;
     const struct log_dir *dir;
     struct api_list topics;
-    int64_t topic_bytes; /* of the topic that is looked at */
+    int64_t topic_bytes; /* size of the current topic in this directory */
     int64_t bytes;
     bool failed;
 };

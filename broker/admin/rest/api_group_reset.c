@@ -1,5 +1,8 @@
-/* Where a group goes on: first a plan, then the same again with the plan's digest, which changes nothing if
- * the group has moved meanwhile.  Its partitions may: the end of a busy one is never where it was. */
+/* Resets and deletes a group's offsets.
+ *
+ * A reset takes two requests. The first returns a plan. The second repeats the first with the plan's
+ * digest, and changes nothing if the group has committed in between. The digest leaves out the partitions'
+ * end offsets, which never stand still on a busy topic. */
 #include "broker/admin/rest/api_groups.h"
 #include "broker/admin/rest/group_offsets.h"
 #include "broker/admin/rest/group_view.h"
@@ -20,13 +23,13 @@
 #include <inttypes.h>
 
 #define TOPICS_MAX           1000
-#define TOPIC_PARTITIONS_MAX 1000 /* that are named one by one */
+#define TOPIC_PARTITIONS_MAX 1000 /* limits an explicit list of partitions */
 #define PARTITIONS_MAX       100000
 #define NOT_ANSWERED         INT64_MIN
 
 struct reset_topic {
     struct str name;
-    int32_t *partitions; /* NULL: all */
+    int32_t *partitions; /* NULL means all */
     int32_t partition_count;
 };
 
@@ -35,17 +38,17 @@ struct reset {
     enum offset_reset kind;
     int64_t value;
     bool has_value;
-    struct reset_topic *topics; /* none: those that have offsets */
+    struct reset_topic *topics; /* if empty, the topics that have committed offsets */
     int32_t topic_count;
     bool execute;
     struct str digest;
 
-    struct group_place *places; /* that it is about */
+    struct group_place *places; /* the partitions to reset */
     int64_t *targets;
     int32_t count;
 };
 
-/* ---- what is asked for ---- */
+/* ---- parsing the request ---- */
 
 static bool read_reset_partitions(struct http_call *call, struct json_reader *reader,
                                   struct reset_topic *topic)
@@ -67,7 +70,7 @@ static bool read_reset_partitions(struct http_call *call, struct json_reader *re
     return reader->problem == NULL;
 }
 
-/* {"t": null}, or {"t": [0, 1]} */
+/* Parses {"t": null} or {"t": [0, 1]}. */
 static bool read_reset_topics(struct http_call *call, struct json_reader *reader, struct reset *reset)
 {
     struct str name;
@@ -141,10 +144,11 @@ static void add_reset_place(struct reset *reset, const struct group_place *place
 {
     if (reset->count < PARTITIONS_MAX)
         reset->places[reset->count] = *place;
-    reset->count++; /* choose_places refuses too many */
+    reset->count++; /* choose_places rejects a count above the limit */
 }
 
-/* What the group has committed in each partition of the topic; -1: nothing.  NULL: out of memory. */
+/* Returns the group's committed offset for each partition of the topic, with -1 for none. Returns NULL if
+ * out of memory. */
 static int64_t *list_committed(struct http_call *call, const struct metadata_topic *topic,
                                const struct group_places *places)
 {
@@ -160,7 +164,7 @@ static int64_t *list_committed(struct http_call *call, const struct metadata_top
     return committed;
 }
 
-/* False: the call has ended. */
+/* Returns false if the call has ended. */
 static bool add_reset_topic(struct http_call *call, struct reset *reset, const struct reset_topic *wanted,
                             const struct metadata_topic *topic, const struct group_places *places)
 {
@@ -219,11 +223,13 @@ static bool choose_places(struct http_call *call, struct reset *reset, const str
     return false;
 }
 
-/* What there is in the partitions; for a time, its offsets go to the targets (-1: no record is so late). */
+/* Looks up the range of each partition. For a reset to a time, also stores the offset for that time in
+ * `targets`, or -1 if no record is that recent. */
 static void measure_reset(const struct api_env *api, struct reset *reset)
 {
     struct group_places places = {.at = reset->places, .count = reset->count};
-    int64_t time_ms = reset->value < 0 ? 0 : reset->value; /* below, ListOffsets has other meanings */
+    /* negative timestamps are special in ListOffsets */
+    int64_t time_ms = reset->value < 0 ? 0 : reset->value;
     struct leader_offsets offsets;
 
     leader_offsets_begin(&offsets, api);
@@ -282,12 +288,13 @@ static void put_plan(struct http_call *call, const struct reset *reset)
     json_close(to, '}');
 }
 
-/* ---- carrying it out ---- */
+/* ---- executing the plan ---- */
 
 static bool commit_targets(struct http_call *call, const struct reset *reset)
 {
+    /* a topic may appear more than once */
     struct offset_commit_request_topic *topics =
-        arena_array(call->arena, (size_t)reset->count, sizeof *topics); /* a topic may come several times */
+        arena_array(call->arena, (size_t)reset->count, sizeof *topics);
     struct offset_commit_request_partition *partitions =
         arena_array(call->arena, (size_t)reset->count, sizeof *partitions);
     struct offset_commit_request request;
@@ -332,7 +339,7 @@ static bool commit_targets(struct http_call *call, const struct reset *reset)
     return true;
 }
 
-/* A member would commit its own place over ours. */
+/* An active member would overwrite the reset with its next commit. */
 static bool is_without_members(struct http_call *call, const struct group_view *view)
 {
     if (view->member_count == 0)
@@ -402,7 +409,7 @@ void answer_reset_offsets(struct http_call *call)
     api_respond(call);
 }
 
-/* ---- a topic that the group reads no more ---- */
+/* ---- deleting the offsets of a topic ---- */
 
 void answer_delete_offsets(struct http_call *call)
 {

@@ -50,7 +50,7 @@ static void put_lag(struct http_call *call, struct str group, const struct group
     json_put_number(to, "trend", course.trend);
 }
 
-/* ---- the list ---- */
+/* ---- listing groups ---- */
 
 static bool list_groups(struct http_call *call, struct list_groups_response *ret)
 {
@@ -65,10 +65,10 @@ static bool list_groups(struct http_call *call, struct list_groups_response *ret
     return false;
 }
 
-/* A group of the list. */
+/* One row of the list. */
 struct group_row {
     const listed_group *group;
-    const struct group_places *places; /* NULL: not read yet */
+    const struct group_places *places; /* NULL until the offsets are read */
 };
 
 static bool measure_rows(struct http_call *call, struct group_row **rows, size_t count)
@@ -93,7 +93,8 @@ static int64_t rank_by_lag(const struct lag_total *total)
                                                         : total->records + total->uncommitted;
 }
 
-/* Those that are looked for.  To be sorted by lag all are measured, else only those of the page. */
+/* Selects the page from the groups that match `find`. Sorting by lag measures all of them; otherwise only
+ * the page is measured. */
 static bool fill_list(struct http_call *call, const struct list_groups_response *response, bool by_lag,
                       struct api_list *list)
 {
@@ -172,7 +173,7 @@ void answer_groups(struct http_call *call)
         api_list_end(call);
 }
 
-/* ---- one ---- */
+/* ---- one group ---- */
 
 static bool read_group(struct http_call *call, struct group_view *view, struct group_places *places)
 {

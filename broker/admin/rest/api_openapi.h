@@ -1,4 +1,4 @@
-/* /api/v1/openapi.json: what the API takes and answers, for programs. */
+/* /api/v1/openapi.json: the OpenAPI description of the JSON API. */
 #ifndef PENSTOCK_BROKER_ADMIN_REST_API_OPENAPI_H
 #define PENSTOCK_BROKER_ADMIN_REST_API_OPENAPI_H
 

@@ -20,9 +20,9 @@
 
 #include "msg/list_groups.h"
 
-#define LAG_OF_GROUP "lag:" /* a series' name goes on with that of the group */
+#define LAG_OF_GROUP "lag:" /* prefix of a series name; the group id follows */
 
-/* What the caller may see of the topics, in sums. */
+/* Totals over the topics that the user may describe. */
 struct topic_sums {
     const struct http_call *call;
     int64_t topics;
@@ -57,7 +57,7 @@ static void put_finding(struct http_call *call, const char *level, const char *l
     json_close(&call->answer, '}');
 }
 
-/* The console page that has the details. */
+/* Returns the console page with the details, or NULL. */
 static const char *finding_link(enum health_check check, bool alone)
 {
     if (check == CHECK_DIR_FAILED || check == CHECK_DISK_FULL || check == CHECK_DISK_LOW ||
@@ -93,7 +93,7 @@ static void put_health(struct http_call *call)
 
 /* ---- overview ---- */
 
-/* Groups that the caller may see; -1: the broker did not say. */
+/* Counts the groups that the user may see. Returns -1 if ListGroups fails. */
 static int64_t count_listed_groups(struct http_call *call)
 {
     struct list_groups_request request;
@@ -122,7 +122,7 @@ static void put_first_steps(struct http_call *call)
     json_close(&call->answer, ']');
 }
 
-/* What concerns the broker as a whole, for those who may see that. */
+/* Writes the broker-wide fields, which need DESCRIBE on the cluster. */
 static void put_cluster(struct http_call *call)
 {
     struct disks disks = disks_of(call->admin->api->logs);
@@ -214,7 +214,7 @@ static void check_group_topics(void *arg, int32_t index, const struct group *gro
             api_may(visibility->call, ACL_DESCRIBE, ACL_TOPIC, group->offsets.topics[i].name);
 }
 
-/* A group's series is the sum over all its topics. */
+/* A group's series sums all its topics, so the user must be allowed to describe each of them. */
 static bool may_see_lag_series(const struct http_call *call, struct str group)
 {
     struct group_visibility visibility = {.call = call};
@@ -225,7 +225,8 @@ static bool may_see_lag_series(const struct http_call *call, struct str group)
     return visibility.sees_all;
 }
 
-/* Returns how many values there are; -1: the call has ended, for want of such a series or a permission. */
+/* Returns the number of values. Returns -1, and ends the call, if the series does not exist or the user is
+ * not authorized. */
 static int read_named_series(struct http_call *call, struct str name, unsigned steps, double to[SERIES_STEPS])
 {
     const struct str lag = STR_LITERAL(LAG_OF_GROUP);
@@ -250,7 +251,7 @@ static int read_named_series(struct http_call *call, struct str name, unsigned s
     return -1;
 }
 
-/* All have the same number of values: what is not known yet is a gap in front. */
+/* Pads the front with nulls, so that all series have the same length. */
 static bool put_series(struct http_call *call, struct str name, unsigned steps)
 {
     double values[SERIES_STEPS];
@@ -267,7 +268,7 @@ static bool put_series(struct http_call *call, struct str name, unsigned steps)
     return true;
 }
 
-/* Names with commas between them, or that of a group, which may have some in it. */
+/* `names` is a comma-separated list, or a single "lag:GROUP", because a group id may contain commas. */
 static bool put_all_series(struct http_call *call, struct str names, unsigned steps)
 {
     const struct str lag = STR_LITERAL(LAG_OF_GROUP);

@@ -1,4 +1,4 @@
-/* /api/v1/overview, /series and /dirs: is it well? */
+/* /api/v1/overview, /api/v1/series and /api/v1/dirs: the broker's health, charts and disks. */
 #ifndef PENSTOCK_BROKER_ADMIN_REST_API_OVERVIEW_H
 #define PENSTOCK_BROKER_ADMIN_REST_API_OVERVIEW_H
 

@@ -20,9 +20,9 @@
 
 #define TIMEOUT_MS 30000
 
-/* ---- what they are ---- */
+/* ---- describing partitions ---- */
 
-/* For how long nothing was written in the oldest open transaction; -1: there is none. */
+/* Returns the time since the last write of the oldest open transaction, or -1 if none is open. */
 static int64_t open_transaction_ms(struct log *log, const struct log_offsets *offsets, int64_t now_ms)
 {
     struct log_producer *producers;
@@ -66,7 +66,7 @@ static void put_log(struct buf *to, struct log *log, int64_t now_ms, bool shows_
     json_put_known(to, "open_transaction_ms", open_transaction_ms(log, &offsets, now_ms));
 }
 
-/* Its log could not be opened, or others have it. */
+/* For a partition whose log could not be opened or is on other brokers. */
 static void put_no_log(struct buf *to, bool online)
 {
     static const char *const unknown[] = {"start", "end", "bytes", "dir"};
@@ -132,7 +132,7 @@ void answer_partitions(struct http_call *call)
     api_respond(call);
 }
 
-/* ---- more of them ---- */
+/* ---- adding partitions ---- */
 
 static bool read_wanted_count(struct http_call *call, int64_t *ret)
 {
@@ -191,7 +191,7 @@ void answer_more_partitions(struct http_call *call)
     }
 }
 
-/* ---- to another disk ---- */
+/* ---- moving a partition to another log directory ---- */
 
 void answer_move_partition(struct http_call *call)
 {

@@ -6,7 +6,7 @@
 
 void answer_partitions(struct http_call *call);
 void answer_more_partitions(struct http_call *call);
-/* To another log directory; answered when the copying has begun. */
+/* Moves a partition to another log directory. Responds once the copy has started. */
 void answer_move_partition(struct http_call *call);
 
 #endif

@@ -1,4 +1,4 @@
-/* Producing a record by HTTP, and deleting records. */
+/* Produces a record, and deletes records, over HTTP. */
 #include "broker/admin/rest/api_record.h"
 #include "broker/admin/rest/api_topics.h"
 #include "broker/http/api_read.h"
@@ -16,12 +16,12 @@
 #include "msg/produce.h"
 
 #define TIMEOUT_MS      30000
-#define BATCH_BYTES_MAX (8u << 20) /* more than a body holds */
+#define BATCH_BYTES_MAX (8u << 20) /* more than a request body can hold */
 #define HEADERS_MAX     1000
 #define PARTITIONS_MAX  10000
 
 struct new_record {
-    int64_t partition; /* -1: any */
+    int64_t partition; /* -1 lets the broker choose */
     int64_t time_ms;
     struct str key;
     struct str value;
@@ -29,7 +29,7 @@ struct new_record {
     int32_t header_count;
 };
 
-/* null, {"text": …} or {"base64": …}. */
+/* Parses null, {"text": ...} or {"base64": ...}. */
 static bool read_bytes(struct json_reader *reader, struct str *ret)
 {
     struct str name;
@@ -120,8 +120,8 @@ static bool read_new_record(struct http_call *call, struct new_record *ret)
     return api_body_end(call, &reader);
 }
 
-/* Requests are sent in the user's name, which only this broker can do.  False: another one leads the
- * partition, and the call has ended. */
+/* Returns false, and ends the call, if another broker leads the partition. A request can be sent on the
+ * user's behalf only to this broker. */
 static bool require_lead(struct http_call *call, const struct metadata_topic *topic, int32_t partition)
 {
     int32_t leader =
@@ -134,7 +134,7 @@ static bool require_lead(struct http_call *call, const struct metadata_topic *to
     return false;
 }
 
-/* One that is led here, if there is any. */
+/* Picks a partition that this broker leads, if there is one. */
 static int32_t place_keyless(const struct metadata_topic *topic, int32_t node_id, uint64_t chance)
 {
     int32_t partition = (int32_t)(chance % (uint64_t)topic->partition_count);
@@ -144,7 +144,7 @@ static int32_t place_keyless(const struct metadata_topic *topic, int32_t node_id
     return partition;
 }
 
-/* As Java's producer chooses: by the key, so that it meets its like. */
+/* Hashes the key as the Java producer does, so that records with the same key share a partition. */
 static int32_t place_record(const struct new_record *record, const struct metadata_topic *topic,
                             int32_t node_id)
 {
@@ -247,7 +247,7 @@ void answer_produce(struct http_call *call)
 
 /* ---- deleting ---- */
 
-/* {"0": 100}: partitions and the offsets before which all goes. */
+/* Parses {"0": 100}: for each partition, the offset below which records are deleted. */
 static bool read_places_before(struct json_reader *reader, struct delete_records_request_topic *topic)
 {
     int64_t partition;
@@ -313,7 +313,7 @@ static void put_starts(struct http_call *call, const struct delete_records_respo
     api_respond(call);
 }
 
-/* So that a deletion is not done by half. */
+/* Checks all partitions first, so that the deletion does not stop halfway. */
 static bool require_leads(struct http_call *call, const struct delete_records_request_topic *wanted)
 {
     const struct metadata_topic *topic = api_topic(call);

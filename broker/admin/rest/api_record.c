@@ -9,13 +9,13 @@
 #include "broker/request/env.h"
 #include "common/text/json_writer.h"
 
-#define SHOWN_BYTES  65536u /* of a key, a value or a header */
+#define SHOWN_BYTES  65536u /* the limit for each key, value and header */
 #define INFLATED_MAX (256u << 20)
 
-/* Sees the record while it is in memory. */
+/* Called with the record, which is valid only until the function returns. */
 typedef void (*record_fn)(struct http_call *call, const struct record_view *view);
 
-/* PST_EOF: the batch has no such record. */
+/* Returns PST_EOF if the batch has no record at this offset. */
 static enum pst_status find_in_batch(struct http_call *call, const struct record_scan *scan, int64_t offset,
                                      const struct record_batch_info *batch, const uint8_t *bytes,
                                      record_fn fn)
@@ -71,7 +71,7 @@ static void explain_missing_record(struct http_call *call, const struct record_s
     http_problem(call, 404, NULL, "offset", "%s", reason);
 }
 
-/* Calls fn, or ends the call with a problem. */
+/* Calls fn with the record that the path names, or ends the call with an error. */
 static void with_record(struct http_call *call, record_fn fn)
 {
     struct record_batch_info batch;
@@ -108,7 +108,8 @@ static void with_record(struct http_call *call, record_fn fn)
     partition_unref(partition);
 }
 
-/* Where to look for the neighbours: compaction and transactions leave gaps. */
+/* Writes the offsets at which to look for the previous and the next record. Compaction and transactions
+ * leave gaps, so those offsets may hold none. */
 static void put_neighbours(struct http_call *call, const struct record_view *view)
 {
     struct log_offsets offsets = {0};
@@ -147,7 +148,7 @@ void answer_record(struct http_call *call)
     with_record(call, answer_with_record);
 }
 
-/* Somebody's bytes must not become a page of ours. */
+/* The headers keep a browser from rendering a record as a page of the console's origin. */
 static void put_part(struct http_call *call, struct str bytes, const char *name)
 {
     if (!OPTION_NOW(call->options, http_records)) {

@@ -16,7 +16,8 @@
 
 /* ---- the partitions ---- */
 
-/* All there is for consumers; false: the partition cannot be read. */
+/* Sets the source's range to the offsets that consumers can read. Returns false if the partition cannot be
+ * read. */
 static bool measure_source(struct search *search, struct search_source *source)
 {
     struct partition *partition;
@@ -68,7 +69,7 @@ static bool add_sources(struct search *search, const struct metadata_topic *topi
     return false;
 }
 
-/* ---- where it begins ---- */
+/* ---- the start and end positions ---- */
 
 struct resume_place {
     int64_t partition;
@@ -97,7 +98,8 @@ static void resume_source(const struct search *search, struct search_source *sou
         source->low = offset;
 }
 
-/* Takes the ",4-" off the end of a follower's places: the partitions from 4 on did not exist then. */
+/* Removes a suffix such as ",4-" from the positions of a search with follow=1, and returns its number:
+ * partitions from 4 on did not exist yet. Returns INT64_MAX if there is no suffix. */
 static int64_t take_first_new(struct str *places)
 {
     const char *comma = places->length == 0 ? NULL : memrchr(places->at, ',', places->length);
@@ -111,7 +113,8 @@ static int64_t take_first_new(struct str *places)
     return first;
 }
 
-/* "0=12,3=7" as an earlier answer gave it, partitions ascending: the others are done. */
+/* Parses positions such as "0=12,3=7" from an earlier response, in ascending partition order. Partitions
+ * that are not listed are finished. */
 static bool resume_sources(struct search *search, struct str places)
 {
     int64_t first_new = take_first_new(&places);
@@ -173,7 +176,7 @@ static bool place_sources(struct search *search, struct str from)
     return true;
 }
 
-/* An offset, or "t" and a time. */
+/* Parses an offset, or "t" followed by a timestamp. */
 static bool read_until(struct search *search, struct str until)
 {
     struct str rest;

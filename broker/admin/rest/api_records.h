@@ -1,5 +1,4 @@
-/* /api/v1/topics/T/records: looking for records, and reading the newest.
- */
+/* GET /api/v1/topics/{}/records: searches for records, or reads the newest. */
 #ifndef PENSTOCK_BROKER_ADMIN_REST_API_RECORDS_H
 #define PENSTOCK_BROKER_ADMIN_REST_API_RECORDS_H
 

@@ -13,8 +13,8 @@
 
 /* ---- one partition ---- */
 
-/* Whether the broker has lost the directory in which the replica is.  Of Kafka's reserved ids,
- * which are small numbers, 2 says so, and the others that it is not known. */
+/* Returns whether the broker has lost the replica's log directory. Kafka reserves small numbers as
+ * directory ids: 2 means lost, and the others mean that the directory is unknown. */
 static bool has_lost_directory(const struct metadata_broker *broker, const struct uuid *directory)
 {
     static const struct uuid no_directory = {.bytes = {0}};
@@ -45,7 +45,7 @@ static const char *replica_state(const struct metadata_image *image,
     return metadata_ids_have(partition->adding, partition->adding_count, id) ? "copying" : "behind";
 }
 
-/* NULL: we do not lead, or it has not come. */
+/* Returns NULL if this broker is not the leader, or has no progress for the follower. */
 static const struct replica_progress *find_progress(const struct partition_progress *progress, int32_t id)
 {
     for (int32_t i = 0; i < progress->follower_count; i++) {
@@ -97,7 +97,7 @@ void put_replicas(struct http_call *call, const struct metadata_image *image,
     put_ids(to, "removing", partition->removing, partition->removing_count);
 }
 
-/* ---- those in trouble ---- */
+/* ---- partitions with a problem ---- */
 
 enum trouble {
     NO_TROUBLE,
@@ -105,7 +105,7 @@ enum trouble {
     UNDER_REPLICATED,
     UNDER_MIN_INSYNC,
     NO_LEADER
-}; /* the worst is last */
+}; /* in order of increasing severity */
 
 static const char *const trouble_names[] = {[REASSIGNED] = "reassigned",
                                             [UNDER_REPLICATED] = "under_replicated",
@@ -147,7 +147,8 @@ static enum trouble trouble_of(const struct trouble_search *search, const struct
     return partition_is_reassigned(partition) ? REASSIGNED : NO_TROUBLE;
 }
 
-/* Named so that a page can go on behind any of them, and the numbers of partitions are in order. */
+/* The item's name is unique, so it can serve as a paging cursor, and is zero-padded, so partitions sort by
+ * number. */
 static bool add_troubled(struct trouble_search *search, const struct metadata_topic *topic, int32_t index,
                          enum trouble trouble)
 {

@@ -19,9 +19,9 @@
 #include <stdlib.h>
 
 #define CHANGES_MAX    100
-#define OP_SET         0 /* of IncrementalAlterConfigs */
+#define OP_SET         0 /* operations of IncrementalAlterConfigs */
 #define OP_DELETE      1
-#define OF_TOPIC       1 /* ConfigSource of DescribeConfigs */
+#define OF_TOPIC       1 /* ConfigSource values of DescribeConfigs */
 #define OF_THIS_BROKER 2
 #define OF_ALL_BROKERS 3
 #define OF_FILE        4
@@ -30,7 +30,7 @@
 typedef struct describe_configs_response_resource_result setting;
 typedef struct incremental_alter_configs_request_alterable_config change;
 
-/* Whose settings they are. */
+/* The topic or broker that the settings belong to. */
 struct owner {
     enum metadata_resource type;
     struct str name;
@@ -47,7 +47,7 @@ static struct owner topic_of_path(const struct http_call *call)
     return (struct owner){METADATA_RESOURCE_TOPIC, call->values[0]};
 }
 
-/* ---- what they are ---- */
+/* ---- describing settings ---- */
 
 static bool fetch_settings(struct http_call *call, struct owner owner, struct describe_configs_response *ret)
 {
@@ -78,13 +78,13 @@ static bool fetch_settings(struct http_call *call, struct owner owner, struct de
     return true;
 }
 
-/* Whether the value can be taken back, so that the default counts. */
+/* Returns whether the value is a dynamic override, which can be removed. */
 static bool is_own(int8_t source)
 {
     return source == OF_TOPIC || source == OF_THIS_BROKER || source == OF_ALL_BROKERS;
 }
 
-/* Kafka's names end with it. */
+/* Returns the unit, which Kafka's setting names have as their suffix. */
 static const char *unit_of(struct str name)
 {
     static const char *const units[] = {"ms", "bytes", "seconds", "minutes", "hours"};
@@ -99,7 +99,8 @@ static const char *unit_of(struct str name)
     return "";
 }
 
-/* log.retention.ms falls back to log.retention.hours, for one. */
+/* Converts a synonym's value to ms, because log.retention.ms, for example, falls back to
+ * log.retention.hours. */
 static struct str value_in_unit(struct arena *arena, const setting *of,
                                 const struct describe_configs_response_synonym *synonym)
 {
@@ -112,7 +113,7 @@ static struct str value_in_unit(struct arena *arena, const setting *of,
     return str_of(arena_printf(arena, "%" PRId64, number * factor));
 }
 
-/* What counts without a value of its own: for a topic, what the broker says. */
+/* Returns the value that applies without an override. For a topic, that is the broker's value. */
 static struct str value_without_own(struct arena *arena, const setting *from, enum metadata_resource type)
 {
     for (int32_t i = 0; i < from->synonyms_count; i++) {
@@ -185,13 +186,13 @@ void answer_broker_settings(struct http_call *call)
     answer_settings(call, this_broker(call));
 }
 
-/* ---- changing them ---- */
+/* ---- changing settings ---- */
 
 struct wanted_changes {
     change at[CHANGES_MAX];
-    bool reset_for_all[CHANGES_MAX]; /* the change removes the default of all brokers */
+    bool reset_for_all[CHANGES_MAX]; /* the change removes the cluster-wide default */
     int32_t count;
-    bool execute; /* else it is only said what would happen */
+    bool execute; /* false for a dry run */
 };
 
 static change *add_change(struct json_reader *reader, struct wanted_changes *to, int8_t operation)
@@ -262,7 +263,7 @@ static setting *find_setting(const struct describe_configs_response *found, stru
     return NULL;
 }
 
-/* The setting that a refusal is about, as far as its text names one. */
+/* Returns the name of the setting that an error is about, or NULL if its message does not identify one. */
 static const char *blamed_field(const struct http_call *call, const struct wanted_changes *wanted,
                                 struct str text)
 {
@@ -276,7 +277,7 @@ static const char *blamed_field(const struct http_call *call, const struct wante
     return NULL;
 }
 
-/* A setting of all brokers is taken back there. */
+/* Sends IncrementalAlterConfigs. A value that comes from the cluster-wide default is reset there. */
 static bool ask_to_alter(struct http_call *call, struct owner owner, struct wanted_changes *wanted,
                          const struct describe_configs_response *before)
 {
@@ -322,7 +323,7 @@ static bool ask_to_alter(struct http_call *call, struct owner owner, struct want
     return true;
 }
 
-/* What the setting will be after a change that was only looked at. */
+/* Predicts the setting after a change that is a dry run, or is not visible on this broker yet. */
 static void foresee(struct arena *arena, setting *known, const change *one, enum metadata_resource type)
 {
     if (one->config_operation == OP_SET) {
@@ -393,7 +394,7 @@ static void change_settings(struct http_call *call, struct owner owner)
                                     ? wanted->at[i].value
                                     : value_without_own(call->arena, known, owner.type));
     }
-    if (plan.changes) /* before it happens */
+    if (plan.changes) /* measured before the records are deleted */
         plan.bytes = retention_plan_bytes(
             call, owner.type == METADATA_RESOURCE_TOPIC ? owner.name : str_null(), &plan);
     if (!ask_to_alter(call, owner, wanted, &settings))

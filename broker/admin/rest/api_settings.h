@@ -1,4 +1,4 @@
-/* Settings of topics and of the broker: as Kafka's clients see them, and changed the way they do it. */
+/* Topic and broker settings, read with DescribeConfigs and changed with IncrementalAlterConfigs. */
 #ifndef PENSTOCK_BROKER_ADMIN_REST_API_SETTINGS_H
 #define PENSTOCK_BROKER_ADMIN_REST_API_SETTINGS_H
 

@@ -29,7 +29,7 @@ static const char *cleanup_policy(const struct log_config *config)
     return config->delete_expired ? "compact,delete" : "compact";
 }
 
-/* The members of a topic, into an object that is open. */
+/* Writes the topic's fields into an open JSON object. */
 static void put_topic(struct http_call *call, const struct metadata_topic *topic)
 {
     struct registry *registry = call->admin->api->registry;
@@ -77,7 +77,7 @@ const struct metadata_topic *api_topic(struct http_call *call)
     return topic;
 }
 
-/* With what the caller may do to it. */
+/* Responds with the topic and the operations that the user may perform on it. */
 static void respond_topic(struct http_call *call, const struct metadata_topic *topic, int status)
 {
     int32_t operations = authorized_operations(call->admin->api->authorizer, call->principal, ACL_TOPIC,
@@ -104,7 +104,7 @@ void answer_topic(struct http_call *call)
         respond_topic(call, topic, 200);
 }
 
-/* ---- all of them ---- */
+/* ---- listing topics ---- */
 
 enum topic_order { BY_NAME, BY_BYTES, BY_RECORDS, BY_RATE, ORDERS };
 
@@ -192,7 +192,7 @@ void answer_topics(struct http_call *call)
     api_list_end(call);
 }
 
-/* ---- changes ---- */
+/* ---- creating and deleting ---- */
 
 static bool read_settings(struct json_reader *reader, struct create_topics_request_creatable_topic *topic)
 {
@@ -213,7 +213,7 @@ static bool read_settings(struct json_reader *reader, struct create_topics_reque
 static bool read_topic_to_make(struct http_call *call, struct create_topics_request_creatable_topic *ret)
 {
     struct json_reader reader = api_body(call);
-    int64_t partitions = -1; /* as num.partitions says */
+    int64_t partitions = -1; /* use num.partitions */
     struct str name;
 
     json_enter(&reader, '{');
@@ -231,7 +231,8 @@ static bool read_topic_to_make(struct http_call *call, struct create_topics_requ
         json_fail(&reader, "it needs a name");
     if (!api_body_end(call, &reader))
         return false;
-    ret->num_partitions = partitions < -1 || partitions > INT32_MAX ? 0 : (int32_t)partitions; /* refused */
+    /* the broker rejects 0 */
+    ret->num_partitions = partitions < -1 || partitions > INT32_MAX ? 0 : (int32_t)partitions;
     return true;
 }
 

@@ -1,4 +1,4 @@
-/* /api/v1/topics: which there are, and making, enlarging and deleting them. */
+/* /api/v1/topics: lists, describes, creates and deletes topics. */
 #ifndef PENSTOCK_BROKER_ADMIN_REST_API_TOPICS_H
 #define PENSTOCK_BROKER_ADMIN_REST_API_TOPICS_H
 
@@ -11,8 +11,8 @@ void answer_topic(struct http_call *call);
 void answer_create_topic(struct http_call *call);
 void answer_delete_topic(struct http_call *call);
 
-/* The topic of the path's first "{}", if the caller may see it; it lives as long as the call.  NULL: the call
- * has ended. */
+/* Returns the topic that the path's first "{}" names, valid until the call ends. Returns NULL, and ends
+ * the call, if the topic does not exist or the user may not describe it. */
 const struct metadata_topic *api_topic(struct http_call *call);
 
 #endif

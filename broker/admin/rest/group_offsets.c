@@ -12,7 +12,7 @@
 
 #include "msg/offset_fetch.h"
 
-#define GROUPS_AT_A_TIME 200 /* of one request to the coordinator, which others wait for */
+#define GROUPS_AT_A_TIME 200 /* per request, because other requests wait for the coordinator */
 
 static bool keep_group(struct http_call *call, const struct offset_fetch_response_group *group,
                        struct group_places *ret)
@@ -52,11 +52,11 @@ bool group_places_list(struct http_call *call, const struct str *groups, int32_t
     for (int32_t i = 0; i < count; i++) {
         message_init(&offset_fetch_request_group_schema, &request.groups[i]);
         request.groups[i].group_id = groups[i];
-        request.groups[i].topics_count = -1; /* all */
+        request.groups[i].topics_count = -1; /* all topics */
     }
     if (!ask_or_fail(call, API_OFFSET_FETCH, 9, &request, &response))
         return false;
-    for (int32_t i = 0; i < count; i++) /* answered in the order asked */
+    for (int32_t i = 0; i < count; i++) /* the response has the order of the request */
         ret[i] = (struct group_places){.error = KAFKA_UNKNOWN_SERVER_ERROR, .total = LAG_TOTAL_INIT};
     for (int32_t i = 0; i < response.groups_count && i < count && kept; i++)
         kept = keep_group(call, &response.groups[i], &ret[i]);
@@ -65,7 +65,7 @@ bool group_places_list(struct http_call *call, const struct str *groups, int32_t
     return kept;
 }
 
-/* What only the coordinator knows of up to GROUPS_AT_A_TIME groups. */
+/* Collects the assignments of up to GROUPS_AT_A_TIME groups, which only the coordinator knows. */
 struct member_survey {
     const struct metadata_image *image;
     struct arena *arena;
@@ -91,7 +91,7 @@ static void survey_group_members(void *arg, int32_t index, const struct group *g
     }
 }
 
-/* OffsetFetch has left out the same topics. */
+/* Removes the topics that the user may not describe, as OffsetFetch has done. */
 static void drop_hidden_topics(const struct http_call *call, const struct metadata_image *image,
                                struct partition_set *set)
 {

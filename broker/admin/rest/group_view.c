@@ -11,7 +11,7 @@
 
 #include <stdlib.h>
 
-static struct str without_slash(struct str host) /* "/10.0.0.1", as Java writes addresses */
+static struct str without_slash(struct str host) /* Java writes addresses as "/10.0.0.1" */
 {
     return host.length > 0 && host.at[0] == '/' ? str_of_bytes(host.at + 1, host.length - 1) : host;
 }
@@ -26,7 +26,7 @@ static bool add_parts(struct http_call *call, struct member_view *member, struct
     return member->parts != NULL;
 }
 
-/* ---- the protocol of consumers ---- */
+/* ---- the consumer protocol (KIP-848) ---- */
 
 static bool view_consumer_member(struct http_call *call,
                                  const struct consumer_group_describe_response_member *from,
@@ -73,7 +73,7 @@ static bool read_consumer_group(struct http_call *call, struct group_view *view)
     return view->members != NULL;
 }
 
-/* ---- the older protocol: the assignment is a message of the members' own ---- */
+/* ---- the classic protocol: the members encode the assignment themselves ---- */
 
 static bool view_classic_member(struct http_call *call,
                                 const struct describe_groups_response_described_group_member *from,
@@ -88,7 +88,7 @@ static bool view_classic_member(struct http_call *call,
         .id = from->member_id, .client_id = from->client_id, .host = without_slash(from->client_host)};
     if (from->member_assignment.length == 0 || wire_read_u16(&reader) > INT16_MAX ||
         message_decode(&consumer_protocol_assignment_schema, 0, &reader, call->arena, &assignment) != PST_OK)
-        return true; /* no consumer, or none that we understand */
+        return true; /* not a consumer, or an unknown format */
     for (int32_t i = 0; i < assignment.assigned_partitions_count; i++)
         room += (size_t)assignment.assigned_partitions[i].partitions_count;
     for (int32_t i = 0; i < assignment.assigned_partitions_count && fits; i++)
@@ -133,7 +133,7 @@ bool group_view_read(struct http_call *call, struct str group, struct str protoc
     if (ret->error == KAFKA_GROUP_ID_NOT_FOUND && !str_equal_text(protocol, "classic") &&
         !read_consumer_group(call, ret))
         return false;
-    if (ret->error == KAFKA_COORDINATOR_NOT_AVAILABLE) /* there has never been a group here */
+    if (ret->error == KAFKA_COORDINATOR_NOT_AVAILABLE) /* no group has ever existed here */
         ret->error = KAFKA_GROUP_ID_NOT_FOUND;
     return true;
 }

@@ -1,4 +1,4 @@
-/* A group and its members, of either protocol.  Thread: the handler's. */
+/* Describes a group and its members, for either group protocol. Thread: the handler's. */
 #ifndef PENSTOCK_BROKER_ADMIN_REST_GROUP_VIEW_H
 #define PENSTOCK_BROKER_ADMIN_REST_GROUP_VIEW_H
 
@@ -13,7 +13,7 @@ struct member_view {
     struct str id;
     struct str client_id;
     struct str host;
-    struct member_part *parts; /* that it has */
+    struct member_part *parts; /* the assigned partitions */
     int32_t part_count;
 };
 
@@ -22,24 +22,25 @@ struct group_reading {
     const struct member_view *member;
 };
 
-/* Texts and arrays are in the call's arena. */
+/* The strings and arrays are in the call's arena. */
 struct group_view {
     struct str name;
-    struct str protocol; /* "classic", "consumer" */
-    struct str state;    /* Kafka's: "Stable", "Empty", ... */
+    struct str protocol; /* "classic" or "consumer" */
+    struct str state;    /* Kafka's name: "Stable", "Empty", ... */
     int16_t error;
     struct str error_text;
     struct member_view *members;
     int32_t member_count;
-    struct group_reading *readings; /* after group_view_find_readers, sorted */
+    struct group_reading *readings; /* sorted; set by group_view_find_readers */
     size_t reading_count;
 };
 
-/* `protocol` null: whichever it is.  False: there was no answer, and the call has ended. */
+/* Tries both protocols if `protocol` is null. Returns false, and ends the call, if the request fails. */
 bool group_view_read(struct http_call *call, struct str group, struct str protocol, struct group_view *ret);
-/* Once, before group_view_reader.  False: out of memory, and the call has ended. */
+/* Builds the index for group_view_reader; call it once. Returns false, and ends the call, if out of
+ * memory. */
 bool group_view_find_readers(struct http_call *call, struct group_view *view);
-/* Who reads a partition; NULL: nobody. */
+/* Returns the member to which the partition is assigned, or NULL. */
 const struct member_view *group_view_reader(const struct group_view *view, struct str topic,
                                             int32_t partition);
 

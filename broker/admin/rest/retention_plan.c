@@ -39,7 +39,7 @@ static void add_expired(void *arg, struct log *log)
     const struct retention_plan *plan = deletion->plan;
     struct log_config config = log_config_of(log);
 
-    /* a value that is no number is refused later */
+    /* a value that is not a number is rejected later */
     (void)str_parse_i64(plan->retention_ms, &config.retention_ms);
     (void)str_parse_i64(plan->retention_bytes, &config.retention_bytes);
     if (!str_is_null(plan->cleanup_policy))

@@ -1,24 +1,25 @@
-/* How much a change of a topic's settings, or of the broker's, deletes at once.  Thread: the handler's. */
+/* Estimates how much data a change of topic or broker settings deletes at once. Thread: the handler's. */
 #ifndef PENSTOCK_BROKER_ADMIN_REST_RETENTION_PLAN_H
 #define PENSTOCK_BROKER_ADMIN_REST_RETENTION_PLAN_H
 
 #include "broker/http/http_call.h"
 
-/* Zeros: nothing changes. */
+/* A zeroed struct means no change. */
 struct retention_plan {
-    bool changes; /* something here is set */
+    bool changes; /* one of the three settings below changes */
     struct str retention_ms;
     struct str retention_bytes;
     struct str cleanup_policy;
     int64_t bytes;
 };
 
-/* A topic's setting, or the broker's option for it, is going to have this value; most have nothing to do with
- * it. */
+/* Records the new value of a topic setting, or of the corresponding broker option. Ignores settings that
+ * do not affect retention. */
 void retention_plan_note(struct retention_plan *plan, struct str name, struct str value);
-/* A null topic: the settings are the broker's, and count for topics that have none of their own. */
+/* Returns the bytes that the change deletes. If `topic` is null, the settings are the broker's, and apply
+ * to all topics that do not override them. */
 int64_t retention_plan_bytes(struct http_call *call, struct str topic, const struct retention_plan *plan);
-/* An item of a list where anything is lost. */
+/* Appends a warning to an open JSON array if the change deletes data. */
 void retention_plan_warn(const struct retention_plan *plan, struct buf *to);
 
 #endif

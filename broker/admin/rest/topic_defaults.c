@@ -25,7 +25,7 @@ static struct str no_override(const void *overrides, struct str name)
     return str_null();
 }
 
-/* Of the option that decides, whatever its unit. */
+/* Returns the source of the option that determines the value, whatever its unit. */
 static int8_t coarser_source(const struct broker_options *file, const struct option_row *row)
 {
     for (; row != NULL; row = options_fallback(row)) {
@@ -78,7 +78,7 @@ void topic_defaults_fill(struct http_call *call, struct describe_configs_respons
 
     sem_init(&defaults.done, 0, 0);
     workers_submit(call->admin->api->control, &defaults.job);
-    while (sem_wait(&defaults.done) != 0) /* a signal */
+    while (sem_wait(&defaults.done) != 0) /* interrupted by a signal */
         ;
     sem_destroy(&defaults.done);
 }

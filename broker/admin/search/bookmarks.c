@@ -5,7 +5,7 @@
 
 struct bookmark {
     struct uuid id;
-    struct str topic; /* both in `bytes` */
+    struct str topic; /* this string and the next point into `bytes` */
     struct str places;
     char bytes[];
 };

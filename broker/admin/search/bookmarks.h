@@ -1,5 +1,5 @@
-/* Where searches go on whose topics have too many partitions to name in an address: the daemon keeps the
- * offsets, and the client gets an id.  The last BOOKMARKS_MAX are kept.
+/* Stores the resume positions of searches whose topics have too many partitions to list in a URL. The
+ * broker keeps the offsets, and the client gets an id. Only the latest BOOKMARKS_MAX are kept.
  *
  * Thread: any. */
 #ifndef PENSTOCK_BROKER_ADMIN_SEARCH_BOOKMARKS_H
@@ -13,13 +13,14 @@
 
 struct bookmarks;
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 struct bookmarks *bookmarks_new(void);
 void bookmarks_free(struct bookmarks *bookmarks);
 
-/* Copies `places`.  False: out of memory. */
+/* Stores a copy of the positions. Returns false if out of memory. */
 bool bookmarks_add(struct bookmarks *bookmarks, struct str topic, struct str places, struct uuid *ret_id);
-/* A copy in the arena; null: it is not kept, belongs to another topic, or there is no memory. */
+/* Returns a copy of the positions in the arena. Returns a null string if the id is unknown or belongs to
+ * another topic, or if out of memory. */
 struct str bookmarks_find(struct bookmarks *bookmarks, struct str topic, const struct uuid *id,
                           struct arena *arena);
 

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#define JSON_BYTES_MAX     (16u << 20) /* of a value that is read as JSON */
+#define JSON_BYTES_MAX     (16u << 20) /* the largest value that is parsed as JSON */
 #define SCRATCH_BYTES_KEPT (1u << 20)
 
 static enum pst_status make_regex(struct str pattern, struct regex **ret, char reason[FILTER_REASON_BYTES])
@@ -17,7 +17,7 @@ static enum pst_status make_regex(struct str pattern, struct regex **ret, char r
     return status;
 }
 
-/* NULL: fine. */
+/* Returns an error message, or NULL on success. */
 static const char *read_filter_path(struct record_filter *filter)
 {
     if (str_is_null(filter->path))
@@ -93,7 +93,7 @@ static enum pst_status find_in_bytes(struct str bytes, struct str wanted, struct
     return memmem(bytes.at, bytes.length, wanted.at, wanted.length) != NULL ? PST_OK : PST_NOT_FOUND;
 }
 
-/* Without a schema registry's prefix (0 and an id, or 1 and a GUID) and without a byte order mark. */
+/* Strips a schema registry's prefix (0 and an id, or 1 and a GUID) and a byte order mark. */
 static struct str json_document_of(struct str bytes)
 {
     size_t skipped = bytes.length > 5 && bytes.at[0] == 0    ? 5
@@ -105,7 +105,7 @@ static struct str json_document_of(struct str bytes)
     return str_of_bytes(bytes.at + skipped, bytes.length - skipped);
 }
 
-/* A copy that the JSON reader may overwrite; NULL: too large, or out of memory. */
+/* Returns a copy that the JSON reader may overwrite, or NULL if it is too large or memory runs out. */
 static char *copy_for_reader(struct record_filter *filter, struct str document)
 {
     buf_reset_to(&filter->scratch, SCRATCH_BYTES_KEPT);
@@ -172,7 +172,7 @@ static enum pst_status find_at_path(struct record_filter *filter, struct str val
     return copy == NULL ? PST_FULL : json_path_equals(&filter->steps, copy, value.length, filter->equals);
 }
 
-/* False: the record does not match, whatever the other tests say. */
+/* Returns false if the record does not match, whatever the other tests return. */
 static bool may_match(enum pst_status status, bool *is_certain)
 {
     *is_certain = *is_certain && status == PST_OK;

@@ -1,4 +1,4 @@
-/* Which records somebody looks for.  Thread: the search's. */
+/* The filter of a record search. Thread: the search's. */
 #ifndef PENSTOCK_BROKER_ADMIN_SEARCH_RECORD_FILTER_H
 #define PENSTOCK_BROKER_ADMIN_SEARCH_RECORD_FILTER_H
 
@@ -8,30 +8,30 @@
 #include "protocol/record_batch.h"
 
 struct record_filter {
-    struct str key; /* null: any */
+    struct str key; /* a null string matches any record */
     struct str value;
     struct str header_name;
     struct str header_value;
-    struct regex *key_regex; /* in the place of the texts */
+    struct regex *key_regex; /* if set, used instead of the substring */
     struct regex *value_regex;
-    struct str path;        /* "$.a.b": this part of a JSON value ... */
-    struct str equals;      /* ... is this string or number */
-    struct json_path steps; /* of `path` */
-    int64_t undecided;      /* records that may match, but could not be tested */
-    struct buf scratch;     /* a copy of a value that is read as JSON */
+    struct str path;        /* a JSONPath into the value, such as "$.a.b" */
+    struct str equals;      /* the string or number expected at `path` */
+    struct json_path steps; /* `path`, parsed */
+    int64_t undecided;      /* counts records that may match but could not be tested */
+    struct buf scratch;     /* a copy of the value that is being parsed as JSON */
 };
 
 #define FILTER_REASON_BYTES 256
 
-/* From the parameters key, value, header, match, path and equals; the texts are borrowed.  PST_INVALID:
- * `reason` says why. PST_NOMEM.  record_filter_free in any case. */
+/* Parses the parameters key, value, header, match, path and equals, and borrows their strings. Returns
+ * PST_INVALID with a message in `reason`, or PST_NOMEM. The caller calls record_filter_free in any case. */
 MUST_CHECK enum pst_status record_filter_read(const struct http_query *query, struct record_filter *ret,
                                               char reason[FILTER_REASON_BYTES]);
 void record_filter_free(struct record_filter *filter);
 bool record_filter_is_empty(const struct record_filter *filter);
-/* Key and value are searched as they are stored and, if that finds nothing, with JSON's escapes decoded.
- * False also where the test cannot be made, which counts in `undecided`: a path for a value that is not JSON,
- * or a limit of size or time. */
+/* Returns whether the record matches. Key and value are searched as stored and, if that finds nothing,
+ * with JSON escapes decoded. Also returns false, and increments `undecided`, if the test is impossible: a
+ * path is applied to a value that is not JSON, or a size or time limit is exceeded. */
 bool record_filter_fits(struct record_filter *filter, const struct record *record);
 
 #endif

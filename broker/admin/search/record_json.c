@@ -5,7 +5,8 @@
 
 #define SCHEMA_ID_BYTES 5u
 
-/* How long the UTF-8 character at the front is; 0: it is none, or one that text does not have. */
+/* Returns the length of the first UTF-8 character, or 0 if it is invalid or a control character other than
+ * tab, CR and LF. */
 static size_t character_bytes(struct str text)
 {
     const unsigned char *at = (const unsigned char *)text.at;
@@ -25,7 +26,7 @@ static size_t character_bytes(struct str text)
     return code >= smallest[length] && code <= 0x10ffff && (code < 0xd800 || code > 0xdfff) ? length : 0;
 }
 
-/* How much of the text is text, up to bytes_max: all of it, or it is shown as bytes. */
+/* Returns whether the first bytes_max bytes are text. *ret_shown gets their length in whole characters. */
 static bool reads_as_text(struct str bytes, size_t bytes_max, size_t *ret_shown)
 {
     size_t at = 0;
@@ -70,7 +71,7 @@ static void put_bytes(const struct record_view *view, struct buf *to, const char
         json_put_text(to, "text", str_of_bytes(bytes.at, shown));
     } else {
         if (shown < bytes.length)
-            shown -= shown % 3; /* no padding in the middle */
+            shown -= shown % 3; /* avoids base64 padding in a truncated value */
         buf_append_text(to, "\"base64\":");
         put_base64(to, str_of_bytes(bytes.at, shown));
     }
@@ -79,8 +80,7 @@ static void put_bytes(const struct record_view *view, struct buf *to, const char
     json_close(to, '}');
 }
 
-/* Serializers of a schema registry put a zero and the schema's number in front of the value.  The first
- * schema has the number 1. */
+/* Schema registry serializers put a zero byte and the schema id before the value. Schema ids start at 1. */
 static void put_schema(const struct record *record, struct buf *to)
 {
     if (record->value.length >= SCHEMA_ID_BYTES && record->value.at[0] == 0 &&

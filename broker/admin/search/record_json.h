@@ -1,4 +1,4 @@
-/* Records as JSON: text where they are text, base64 where not, and no more of a long value than is wanted. */
+/* Writes records as JSON: printable UTF-8 as text and other data as base64, with long values truncated. */
 #ifndef PENSTOCK_BROKER_ADMIN_SEARCH_RECORD_JSON_H
 #define PENSTOCK_BROKER_ADMIN_SEARCH_RECORD_JSON_H
 
@@ -9,11 +9,11 @@ struct record_view {
     const struct record_batch_info *batch;
     const struct record *record;
     enum batch_state state;
-    size_t bytes_max; /* of a key, a value or a header */
-    bool hidden;      /* penstock.http.records=false: only sizes are told */
+    size_t bytes_max; /* the limit for each key, value and header */
+    bool hidden;      /* penstock.http.records=false: write sizes instead of contents */
 };
 
-/* The members of the record's object, without its brackets. */
+/* Writes the fields of the record's JSON object, without the braces. */
 void record_json_put(const struct record_view *view, struct buf *to);
 
 #endif

@@ -12,7 +12,7 @@
 
 #define READ_BYTES       (1u << 20)
 #define LARGE_PAGE_BYTES (INT64_C(2) << 20)
-#define WARMS_MAX        16 /* in a row: others may take the pages away again */
+#define WARMS_MAX        16 /* attempts in a row; the pages may be evicted again in between */
 
 #ifndef RWF_DONTCACHE
 #define RWF_DONTCACHE 0x80 /* Linux 6.14 */
@@ -68,9 +68,9 @@ static enum pst_status read_slice(struct record_scan *scan, const struct log_sli
     return PST_OK;
 }
 
-/* What was not in the page cache before is not there afterwards, though finding the batches has brought it
- * in.  Pages are dropped whole, and they may be large: so what was read just before is dropped once more.
- * `was_cold`: the log said so of the beginning of the slice. */
+/* Drops pages that were not cached before the scan; looking up the batches has loaded them. The kernel
+ * drops only whole pages, which may be large, so the range includes the end of the previous read.
+ * `was_cold` means that the log found the start of the slice uncached. */
 static void leave_cache(struct scan_trail *trail, const struct log_slice *slice, bool was_cold)
 {
     int64_t from = slice->position_bytes;
@@ -120,7 +120,7 @@ static enum pst_status read_more(struct record_scan *scan)
     scan->aborted_count = 0;
     if (scan->offset >= scan->end_offset)
         return PST_EOF;
-    /* only the stable view names the aborted transactions, so it comes first */
+    /* only the stable view lists aborted transactions, so it is tried first */
     status = fetch_for_scan(scan, VIEW_LAST_STABLE, &read, &warms);
     scan->is_unstable = scan->reads_uncommitted && status == PST_OK && read.fetch.slice.length_bytes == 0;
     if (scan->is_unstable) {
@@ -139,7 +139,7 @@ static enum pst_status read_more(struct record_scan *scan)
     return status;
 }
 
-/* Of the aborted transactions of a producer the earliest ends with the next marker. */
+/* A marker ends the earliest aborted transaction of its producer. */
 static void end_transaction(struct record_scan *scan, const struct record_batch_info *info)
 {
     struct log_aborted_txn *ended = NULL;
@@ -169,7 +169,7 @@ static enum batch_state state_of_batch(const struct record_scan *scan, const str
     return BATCH_COMMITTED;
 }
 
-/* The log sends whole slices unread, so it may not know yet. */
+/* Tells the log of the damage. The log serves slices without reading them, so it may not know yet. */
 static enum pst_status report_scan_damage(const struct record_scan *scan)
 {
     unsigned visit;

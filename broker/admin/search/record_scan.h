@@ -1,59 +1,61 @@
-/* Reads a partition's batches for people: what consumers may see, by default with read_committed, without
- * pushing what producers and consumers need out of the page cache.
+/* Reads a partition's batches for the console and the JSON API. It returns what a consumer would see, with
+ * read_committed by default, and does not evict the page cache that producers and consumers need.
  *
- * Thread: one that may block. */
+ * Thread: any that may block. */
 #ifndef PENSTOCK_BROKER_ADMIN_SEARCH_RECORD_SCAN_H
 #define PENSTOCK_BROKER_ADMIN_SEARCH_RECORD_SCAN_H
 
 #include "broker/partition/partition.h"
 #include "protocol/record_batch.h"
 
-#define SCAN_BATCH_BYTES_MAX (256u << 20) /* larger ones are left out */
+#define SCAN_BATCH_BYTES_MAX (256u << 20) /* larger batches cannot be read */
 
-/* Where a scan has read last, and what was in the page cache there.  One that goes on where another has ended
- * takes over its trail. */
+/* Where a scan last read, and what was in the page cache there. A scan that continues an earlier one takes
+ * over its trail. */
 struct scan_trail {
     int64_t segment_base_offset;
-    int64_t next_position; /* in that segment's file; 0: nothing was read yet */
-    int64_t drop_from;     /* from there to next_position nothing was in the page cache */
-    bool next_cached;      /* what follows is, for others */
+    int64_t next_position; /* in that segment's file; 0 before the first read */
+    int64_t drop_from;     /* nothing from here to next_position was cached */
+    bool next_cached;      /* the following data was already cached, so other readers need it */
 };
 
 enum batch_state {
-    BATCH_COMMITTED, /* or not transactional */
+    BATCH_COMMITTED, /* also batches outside transactions */
     BATCH_ABORTED,
     BATCH_PENDING, /* transactional, and not below the last stable offset */
 };
 
 struct record_scan {
     struct partition *partition; /* borrowed */
-    int64_t offset;              /* of the next record wanted */
-    int64_t end_offset;          /* nothing from here on */
-    uint64_t read_bytes;         /* so far */
+    int64_t offset;              /* the next offset to read */
+    int64_t end_offset;          /* exclusive */
+    uint64_t read_bytes;         /* total read from the log */
     struct scan_trail trail;
     bool reads_uncommitted; /* may be set after record_scan_begin */
-    enum batch_state state; /* of the batch that was returned last */
+    enum batch_state state; /* state of the last data batch, returned or skipped */
 
     /* private */
     struct buf bytes;
     size_t at;
-    bool is_unstable;                /* `bytes` lie behind an open transaction */
-    struct log_aborted_txn *aborted; /* among `bytes` */
+    bool is_unstable;                /* `bytes` lie at or beyond the last stable offset */
+    struct log_aborted_txn *aborted; /* the aborted transactions that overlap `bytes` */
     unsigned aborted_count;
 };
 
 struct http_query;
 
-/* The parameter `isolation`.  False: its value is not valid; ISOLATION_VALUES says so. */
+/* Parses the parameter `isolation`. Returns false if it is invalid; ISOLATION_VALUES is the error message. */
 bool record_scan_read_isolation(const struct http_query *query, bool *ret_uncommitted);
 #define ISOLATION_VALUES "expected read_committed or read_uncommitted"
 
 void record_scan_begin(struct record_scan *scan, struct partition *partition, int64_t offset,
                        int64_t end_offset);
 void record_scan_end(struct record_scan *scan);
-/* The next batch with records for consumers, valid until the next call; scan->offset is after it.  PST_AGAIN:
- * the batch in *ret_info, a marker or aborted, was skipped; PST_EOF: there is none (yet); PST_OUT_OF_RANGE:
- * the records are deleted; PST_CORRUPT, PST_IO, PST_OFFLINE, PST_NOMEM. */
+/* Returns the next batch, which is valid until the next call, and moves scan->offset past it.
+ *
+ * Returns PST_AGAIN if the batch in *ret_info was skipped because it is a transaction marker or aborted,
+ * so that the caller can apply its limits before it continues. Returns PST_EOF if there is no batch (yet),
+ * PST_OUT_OF_RANGE if the records were deleted, or PST_CORRUPT, PST_IO, PST_OFFLINE or PST_NOMEM. */
 MUST_CHECK enum pst_status record_scan_next(struct record_scan *scan, struct record_batch_info *ret_info,
                                             const uint8_t **ret_bytes);
 

@@ -16,11 +16,11 @@
 #include <unistd.h>
 
 #define TELL_US            1000000
-#define PAUSE_US           200000 /* between two looks for new records */
+#define PAUSE_US           200000 /* between two polls for new records */
 #define INFLATED_MAX       (256u << 20)
-#define RESUME_BYTES_MAX   2048u /* escaped, it has to fit into the head of a request */
+#define RESUME_BYTES_MAX   2048u /* must fit into a request's headers after URL escaping */
 #define LOGIN_CHECK_US     1000000
-/* A search for the newest records keeps up to `limit` of them in memory; only a few may keep much. */
+/* A newest-first search holds up to `limit` records in memory, so only a few large ones may run at once. */
 #define LARGE_BYTES        (8u << 20)
 #define LARGE_SEARCHES_MAX 2u
 
@@ -50,7 +50,7 @@ bool search_wants_partition(const struct search *search, int32_t partition)
     return search->wanted.length == 0 || str_list_has(search->wanted, str_of(text));
 }
 
-/* ---- what has been found ---- */
+/* ---- results ---- */
 
 void search_put_record(const struct search *search, const struct search_source *source,
                        const struct record_batch_info *batch, const struct record *record, struct buf *to)
@@ -75,7 +75,7 @@ static bool send_found(struct search *search, struct search_source *source,
     return ++search->found < search->limit;
 }
 
-/* ---- how far it is ---- */
+/* ---- progress ---- */
 
 static double share_done(const struct search *search)
 {
@@ -101,8 +101,8 @@ static void put_progress(const struct search *search)
     buf_append_text(to, "}}\n");
 }
 
-/* For the parameter `from` of a search that goes on where this one has ended; null: there is nothing left, or
- * no memory. */
+/* Returns the `from` parameter that resumes this search. Returns a null string if the search cannot be
+ * resumed, if nothing is left, or if out of memory. */
 static struct str resume_text(const struct search *search, struct buf *text)
 {
     const char *separator = search->newest ? "newest:" : "at:";
@@ -120,7 +120,7 @@ static struct str resume_text(const struct search *search, struct buf *text)
                    search->newest ? source->high : source->low);
         separator = ",";
     }
-    if (search->follow && text->length > 0) /* partitions from this one on are new */
+    if (search->follow && text->length > 0) /* partitions from this number on will be new */
         buf_printf(text, ",%" PRId32 "-", search->partition_count);
     if (text->length == 0 || text->status != PST_OK)
         return str_null();
@@ -153,8 +153,9 @@ static void put_end(const struct search *search)
     buf_free(&resume);
 }
 
-/* Called after records were read and before they are sent, so that a user gets no record that was written
- * after the permission was withdrawn. */
+/* Called after records are read and before they are sent, so that a user gets no record that was written
+ * after the permission was revoked. A filter also needs penstock.http.records, because its matches reveal
+ * contents. */
 static void check_access(struct search *search)
 {
     struct http_call *call = search->call;
@@ -194,8 +195,8 @@ static void add_new_partitions(struct search *search, int32_t count)
     }
 }
 
-/* The topic's number of partitions; 0: the topic was deleted, which ends the search.  A new topic of the same
- * name is another topic. */
+/* Returns the topic's partition count. Returns 0, and ends the search, if the topic was deleted. A new
+ * topic with the same name counts as a different topic. */
 static int32_t recheck_topic(struct search *search)
 {
     const struct metadata_image *image = metadata_acquire(search->call->admin->api->metadata);
@@ -246,7 +247,7 @@ static void note_unread(struct search *search, struct search_source *source)
     source->failed = true;
 }
 
-/* False: fn wants no more; *offset is after the last record it has seen. */
+/* Returns false if fn has stopped the search; *offset then follows the last record that fn saw. */
 static bool read_batch(struct search *search, struct search_source *source, int64_t *offset, int64_t end,
                        const struct record_batch_info *info, const uint8_t *bytes, search_fn fn)
 {
@@ -272,7 +273,7 @@ static bool read_batch(struct search *search, struct search_source *source, int6
     return goes_on;
 }
 
-/* Retention may delete what is being read: it goes on with what is left. */
+/* Retention may delete records during the search, which then continues at the log start offset. */
 static void skip_deleted(struct partition *partition, int64_t *offset)
 {
     unsigned visit;
@@ -285,7 +286,7 @@ static void skip_deleted(struct partition *partition, int64_t *offset)
     partition_leave(partition, visit);
 }
 
-/* False: the search has ended while it waited. */
+/* Returns false if the search ended while it waited. */
 static bool wait_for_quota(struct search *search)
 {
     while (search->throttled && search_goes_on(search)) {
@@ -297,8 +298,7 @@ static bool wait_for_quota(struct search *search)
     return search->reason == NULL;
 }
 
-/* The quota counts the batches that were searched or skipped, as it would for a consumer that does the same.
- */
+/* Charges searched and skipped batches to the quota, because a consumer would have fetched both. */
 static bool read_piece(struct search *search, struct search_source *source, int64_t *offset, int64_t end,
                        search_fn fn)
 {
@@ -311,7 +311,7 @@ static bool read_piece(struct search *search, struct search_source *source, int6
     enum pst_status status;
     bool goes_on = true;
 
-    /* looked up for each piece: whoever deletes the topic waits for our reference */
+    /* looked up for each piece, because deleting the topic waits for this reference */
     if (registry_find(search->call->admin->api->registry, search->topic, source->partition, &partition) !=
         PST_OK)
         return false;
@@ -361,7 +361,7 @@ bool search_piece(struct search *search, struct search_source *source, int64_t *
     return has_more;
 }
 
-/* ---- from the beginning on ---- */
+/* ---- oldest first ---- */
 
 static void search_forward(struct search *search)
 {

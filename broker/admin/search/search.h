@@ -1,7 +1,7 @@
-/* A search under way: what it reads of each partition, what it has found, and its limits.
+/* A running record search: its range in each partition, its results and its limits.
  *
- * The answer is a stream of lines, so that it can begin before the search has ended.  It ends by itself after
- * SEARCH_SECONDS, SEARCH_BYTES_MAX or SEARCH_FOUND_MAX, and says how to go on.
+ * The response is a stream of JSON lines, so it can start before the search has ended. A search stops
+ * after SEARCH_SECONDS, SEARCH_BYTES_MAX or SEARCH_FOUND_MAX, and tells the client how to resume.
  *
  * Thread: the search's own. */
 #ifndef PENSTOCK_BROKER_ADMIN_SEARCH_SEARCH_H
@@ -16,35 +16,35 @@
 #define SEARCH_BYTES_MAX (INT64_C(10) << 30)
 #define SEARCH_FOUND_MAX 500
 
-/* One partition.  Searched are the offsets in [low, high): from their beginning, or for the newest from their
- * end. */
+/* One partition. The search covers the offsets in [low, high): upwards, or downwards if it is
+ * newest-first. */
 struct search_source {
     int32_t partition;
     int64_t low;
     int64_t high;
-    int64_t total;    /* offsets there were at first */
-    int64_t returned; /* of the newest: the lowest offset that was sent in this round; -1: none */
-    int64_t from;     /* of the newest: where this round has begun */
-    bool failed;      /* something could not be read */
+    int64_t total;    /* the initial size of the range */
+    int64_t returned; /* newest-first: the lowest offset sent in this round, or -1 */
+    int64_t from;     /* newest-first: the offset at which this round started */
+    bool failed;      /* some records could not be read */
     struct scan_trail trail;
-    enum batch_state state; /* of the batch that is being read */
+    enum batch_state state; /* state of the batch that is being read */
 };
 
 struct search {
     struct http_call *call;
     struct str topic;
     struct uuid topic_id;
-    int32_t partition_count; /* of the topic, as far as the search knows */
-    struct str wanted;       /* partitions, separated by commas; empty: all */
+    int32_t partition_count; /* the topic's, when the search last checked */
+    struct str wanted;       /* requested partitions, separated by commas; empty means all */
     struct record_filter filter;
     struct search_source *sources; /* in the arena */
     int32_t source_count;
-    int32_t left_out; /* partitions that are wanted, but offline, damaged or without a replica here */
+    int32_t left_out; /* requested partitions that are offline, damaged or without a replica here */
     size_t bytes_max;
-    int64_t until_ms; /* records later than this are left out */
+    int64_t until_ms; /* records with later timestamps are skipped */
     uint32_t limit;
     uint32_t found;
-    int64_t held_back; /* offsets behind open transactions when the search began */
+    int64_t held_back; /* offsets held back by open transactions when the search started */
     bool reads_uncommitted;
     bool newest;
     bool follow;
@@ -54,43 +54,44 @@ struct search {
     int64_t told_us;
     int64_t login_checked_us;
     bool throttled; /* by the user's quota */
-    bool deleted;   /* the topic is gone */
-    bool denied;    /* the permission or the login was withdrawn */
+    bool deleted;   /* the topic was deleted */
+    bool denied;    /* the permission or the credentials were revoked */
     uint64_t read_bytes;
-    const char *reason;  /* why it has ended; NULL: it goes on */
-    struct round *round; /* of the newest */
+    const char *reason;  /* why the search has ended; NULL while it runs */
+    struct round *round; /* only for a newest-first search */
 };
 
-/* Whether the caller has asked for this partition. */
+/* Returns whether the request includes this partition. */
 bool search_wants_partition(const struct search *search, int32_t partition);
 
-/* Sends what it finds, and ends the call. */
+/* Runs the search, streams its results and ends the call. */
 void search_run(struct search *search);
 
-/* Calls fn for each record for which the search is; false ends it. */
+/* Called for each matching record. Returns false to stop reading. */
 typedef bool (*search_fn)(struct search *search, struct search_source *source,
                           const struct record_batch_info *batch, const struct record *record);
-/* The line for a record. */
+/* Appends the JSON line for a record. */
 void search_put_record(const struct search *search, const struct search_source *source,
                        const struct record_batch_info *batch, const struct record *record, struct buf *to);
-/* Reads a piece of [*offset, end) of the partition and moves *offset after it.  False: the partition has
- * nothing more there, or is gone. */
+/* Reads one piece of the range [*offset, end) of the partition, and moves *offset past it. Returns false
+ * if the range has no more records or the partition is gone. */
 bool search_piece(struct search *search, struct search_source *source, int64_t *offset, int64_t end,
                   search_fn fn);
-/* Between two pieces: checks the permission and the limits, and sends what was found.  False: the search is
- * over. */
+/* Called between two pieces: checks the permission and the limits, and sends the results so far. Returns
+ * false if the search has ended. */
 bool search_goes_on(struct search *search);
 
-/* Since the search has begun. */
+/* Returns the time since the search started. */
 int64_t search_age_us(const struct search *search);
 
-/* What all searches have read since the start.  Any thread. */
+/* Returns the bytes that all searches have read since startup. Thread: any. */
 uint64_t search_read_bytes(void);
 
-/* search_newest.c: the newest records first. */
+/* Searches for the newest records first. Defined in search_newest.c. */
 void search_newest(struct search *search);
-/* What a follower sees first: the last records, as far as a short look finds them, the newest last.  They do
- * not count against the limit.  Afterwards the search stands at the ends that it has begun with. */
+/* Starts a search with follow=1 as tail(1) does: sends the last records that a short search finds, the
+ * newest last. They do not count against the limit. Afterwards the search is positioned at the end offsets
+ * with which it started. */
 void search_tail(struct search *search);
 
 #endif

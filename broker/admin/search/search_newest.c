@@ -1,16 +1,16 @@
-/* The newest records first: each round reads an older piece of every partition, and sends what it has found
- * in order of time.
+/* Searches for the newest records first. Each round reads an older piece of every partition, and sends its
+ * matches in timestamp order.
  *
- * A search goes on below an offset, so within a partition offsets decide: a record counts as no older than
- * those before it, whatever time its producer gave it. */
+ * A search resumes below an offset, so offsets decide the order within a partition: a record counts as no
+ * older than its predecessors, whatever timestamp its producer gave it. */
 #include "broker/admin/search/search.h"
 
 #include <stdlib.h>
 
-#define SPAN_FILTERED 1000 /* offsets of each partition, where most records are not looked for */
+#define SPAN_FILTERED 1000 /* offsets per partition in the first round of a filtered search */
 #define SPAN_GROWTH   4
 #define SPAN_MAX      (INT64_C(1) << 40)
-#define TAIL_US       500000 /* after which a follower looks no further back */
+#define TAIL_US       500000 /* search_tail reads no further back after this time */
 #define LINE_BYTES    (64u << 20)
 
 struct found_record {
@@ -20,11 +20,11 @@ struct found_record {
     struct buf line;
 };
 
-/* The newest that were found, at most as many as are still wanted, in order of time. */
+/* The newest matches so far, newest first, and no more than are still wanted. */
 struct round {
     uint32_t count;
     uint32_t limit;
-    int64_t latest_ms; /* in the piece that is being read */
+    int64_t latest_ms; /* the largest timestamp in the piece that is being read */
     struct found_record at[];
 };
 
@@ -57,8 +57,8 @@ static bool keep_newest(struct search *search, struct search_source *source,
     return true;
 }
 
-/* Also when the search is over.  A partition that was not read to the end of its piece is read again by
- * whoever goes on. */
+/* Also called when the search has ended. Drops the matches of a partition whose piece was not read to its
+ * end, because a resumed search reads that piece again. */
 static void send_round(struct search *search)
 {
     struct round *round = search->round;
@@ -79,7 +79,7 @@ static void send_round(struct search *search)
     round->limit -= sent;
 }
 
-/* What was found and not sent is found again by whoever goes on. */
+/* Lowers the end of each range. Matches that were not sent stay in the range, for a resumed search. */
 static void move_ends(struct search *search, bool was_full)
 {
     for (int32_t i = 0; i < search->source_count; i++) {
@@ -95,8 +95,9 @@ static void move_ends(struct search *search, bool was_full)
 
 static bool read_round(struct search *search, int64_t span)
 {
+    /* in case the search ends before this partition is read */
     for (int32_t i = 0; i < search->source_count; i++)
-        search->sources[i].from = search->sources[i].high; /* if the search ends before it is read */
+        search->sources[i].from = search->sources[i].high;
     for (int32_t i = 0; i < search->source_count; i++) {
         struct search_source *source = &search->sources[i];
         int64_t offset = source->high - source->low > span ? source->high - span : source->low;
@@ -111,7 +112,7 @@ static bool read_round(struct search *search, int64_t span)
     return true;
 }
 
-/* More than `span` offsets of some partition. */
+/* Returns whether any partition has more than `span` offsets left. */
 static bool is_more_left(const struct search *search, int64_t span)
 {
     for (int32_t i = 0; i < search->source_count; i++) {
@@ -131,7 +132,7 @@ static int64_t wider_span(int64_t span)
     return span < SPAN_MAX ? span * SPAN_GROWTH : span;
 }
 
-/* NULL: the search is over. */
+/* Returns NULL, and ends the search, if out of memory. */
 static struct round *new_round(struct search *search)
 {
     search->round = calloc(1, sizeof *search->round + search->limit * sizeof search->round->at[0]);
@@ -175,7 +176,7 @@ void search_tail(struct search *search)
         while (round->count > 0) {
             struct buf *line = &round->at[--round->count].line;
 
-            if (!looks_on) { /* else the next round finds it again */
+            if (!looks_on) { /* otherwise the next round finds it again */
                 buf_append_str(&search->call->answer, buf_view(line));
                 search->found++;
                 search->limit++;

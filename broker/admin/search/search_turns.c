@@ -9,7 +9,7 @@
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t turn_ended = PTHREAD_COND_INITIALIZER;
-static uint64_t requested; /* turns since the start; under the lock */
+static uint64_t requested; /* turns since startup; protected by `lock` */
 static uint64_t ended;
 
 int64_t search_turn_begin(void)

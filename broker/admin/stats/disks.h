@@ -1,4 +1,4 @@
-/* The file systems under the log directories.  Thread: any that may block for a moment. */
+/* The space of the file systems that hold the log directories. Thread: any that may block briefly. */
 #ifndef PENSTOCK_BROKER_ADMIN_STATS_DISKS_H
 #define PENSTOCK_BROKER_ADMIN_STATS_DISKS_H
 
@@ -11,7 +11,7 @@ struct disks {
     int64_t free_bytes;
 };
 
-/* Of directories that are online; several on one file system count once. */
+/* Sums over the online directories, and counts a shared file system once. */
 struct disks disks_of(const struct log_manager *logs);
 
 #endif

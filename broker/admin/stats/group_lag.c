@@ -47,7 +47,7 @@ bool group_places_add_assigned(struct group_places *places, const struct partiti
     return true;
 }
 
-/* A replica here may be far behind its leader, so only the leader's word counts. */
+/* A local follower may be far behind, so the offsets come from the leader if that is another broker. */
 static void measure_place(struct group_place *place, struct leader_offsets *offsets)
 {
     struct partition *partition;
@@ -78,7 +78,7 @@ void group_places_measure(struct group_places *places, struct leader_offsets *of
         measure_place(&places->at[i], offsets);
 }
 
-/* Applications commit the last record's offset + 1, which is where the marker of its transaction lies. */
+/* Applications commit the last record's offset + 1, which is the offset of its transaction's marker. */
 static bool has_only_markers(const struct api_env *api, const struct group_place *place, int64_t deadline_us)
 {
     int64_t lag = consumer_lag(place->offsets);

@@ -11,7 +11,7 @@
 #include "broker/request/env.h"
 #include "common/text/prometheus.h"
 
-#define FAILING_STEPS 6 /* of the series, in which requests have failed without a pause */
+#define FAILING_STEPS 6 /* consecutive samples with failed requests */
 
 struct health_scan {
     const struct api_env *api;
@@ -30,7 +30,7 @@ static void check_dir_health(struct health_scan *scan)
     }
 }
 
-/* Adds what only this broker knows of its replica. */
+/* Adds the facts that only this broker knows about its replica. */
 static void check_local_replica(struct health_scan *scan, struct partition *partition, bool is_leader,
                                 struct isr_facts *facts)
 {
@@ -80,7 +80,7 @@ static bool check_topic_health(void *arg, const struct metadata_topic *topic)
     return true;
 }
 
-/* A coordinator that is loading returns errors for a moment, which is no problem. */
+/* Ignores short bursts, because a loading coordinator returns errors for a moment. */
 static bool are_requests_failing(struct series *series)
 {
     double values[SERIES_STEPS];

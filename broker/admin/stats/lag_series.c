@@ -10,16 +10,16 @@
 #define MINUTE_STEPS (60 / SERIES_STEP_S)
 
 struct charted_group {
-    float lags[SERIES_STEPS]; /* records; a ring by the number of the look */
-    uint64_t since;           /* the first look that saw it */
-    uint64_t seen;            /* the latest */
-    uint64_t moved;           /* the latest that saw a new commit, or nothing to read */
-    uint64_t committed;       /* all offsets together */
+    float lags[SERIES_STEPS]; /* in records; a ring indexed by sample number */
+    uint64_t since;           /* the first sample that included the group */
+    uint64_t seen;            /* the latest such sample */
+    uint64_t moved;           /* the latest sample with a new commit or without lag */
+    uint64_t committed;       /* the sum of all committed offsets */
 };
 
 struct lag_series {
     pthread_mutex_t lock;
-    struct hashmap *groups; /* by id: struct charted_group */
+    struct hashmap *groups; /* maps a group id to struct charted_group */
     uint64_t looks;
 };
 
@@ -52,9 +52,9 @@ void lag_series_free(struct lag_series *lags)
     free(lags);
 }
 
-/* ---- looking ---- */
+/* ---- sampling ---- */
 
-/* Under the lock.  NULL: there are too many, or no memory. */
+/* The caller holds the lock. Returns NULL if there are too many groups or memory runs out. */
 static struct charted_group *chart_group(struct lag_series *lags, struct str id)
 {
     struct charted_group *group = hashmap_get(lags->groups, id);
@@ -71,7 +71,7 @@ static struct charted_group *chart_group(struct lag_series *lags, struct str id)
     return group;
 }
 
-/* Under the lock. */
+/* The caller holds the lock. */
 static void look_at_group(struct lag_series *lags, const struct seen_group *seen)
 {
     struct charted_group *group = seen->topic_count == 0 ? NULL : chart_group(lags, seen->id);
@@ -88,7 +88,8 @@ static void look_at_group(struct lag_series *lags, const struct seen_group *seen
         for (int32_t k = 0; k < places->count; k++)
             committed += (uint64_t)places->at[k].offsets.committed;
     }
-    while (group->seen >= group->since && group->seen + 1 < lags->looks) /* its partition was loading */
+    /* a gap: its coordinator was loading */
+    while (group->seen >= group->since && group->seen + 1 < lags->looks)
         group->lags[++group->seen % SERIES_STEPS] = NAN;
     group->lags[lags->looks % SERIES_STEPS] = lag < 0 ? NAN : (float)lag;
     group->seen = lags->looks;
@@ -97,12 +98,12 @@ static void look_at_group(struct lag_series *lags, const struct seen_group *seen
     group->committed = committed;
 }
 
-/* Groups that were deleted, or have had no offsets for a minute. */
+/* Removes groups that were deleted or have had no offsets for a minute. */
 static void forget_groups(struct lag_series *lags)
 {
     bool found = true;
 
-    while (found) { /* the map must not change under a cursor */
+    while (found) { /* the map must not change during an iteration */
         size_t cursor = 0;
         struct str id;
         void *value;

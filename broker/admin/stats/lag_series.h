@@ -1,4 +1,4 @@
-/* How far groups were behind in the last hour, for the GROUPS_CHARTED_MAX that were there first. */
+/* The lag of each group over the last hour, for the first GROUPS_CHARTED_MAX groups. */
 #ifndef PENSTOCK_BROKER_ADMIN_STATS_LAG_SERIES_H
 #define PENSTOCK_BROKER_ADMIN_STATS_LAG_SERIES_H
 
@@ -12,23 +12,23 @@
 struct api_env;
 struct lag_series;
 
-struct lag_series *lag_series_new(void); /* NULL: out of memory */
+struct lag_series *lag_series_new(void); /* returns NULL if out of memory */
 void lag_series_free(struct lag_series *lags);
 
-/* One thread at a time; the others may read meanwhile. */
+/* Takes a sample of all groups. Only one thread may sample at a time; others may read meanwhile. */
 void lag_series_look(struct lag_series *lags, const struct api_env *env);
 
-/* The last `steps` values at most, oldest first; returns how many.  Any thread. */
+/* Copies up to `steps` of the latest values, oldest first, and returns their number. Thread: any. */
 unsigned lag_series_read(struct lag_series *lags, struct str group, unsigned steps, double to[SERIES_STEPS]);
 struct group_course {
-    int64_t still_s; /* for so long, as far as we know, it has had unread records and no new commit */
-    int trend;       /* of its lag within a minute: -1 falls, 1 grows */
+    int64_t still_s; /* how long the group has been seen with unread records and no new commit */
+    int trend;       /* the lag over the last minute: -1 falling, 0 steady, 1 growing */
 };
 
-/* All 0 where the group is not known yet.  Any thread. */
+/* Returns zeros if the group is not known yet. Thread: any. */
 struct group_course lag_series_course(struct lag_series *lags, struct str group);
-/* Groups that have had something to read for a minute, and no less of it than at its beginning; -1: not known
- * yet.  Any thread. */
+/* Counts the groups that have had lag for a whole minute without reducing it. Returns -1 during the first
+ * minute. Thread: any. */
 int64_t lag_series_count_behind(struct lag_series *lags);
 
 #endif

@@ -11,7 +11,7 @@
 
 #include <stdlib.h>
 
-/* ---- looking: on the threads of the coordinator, so it only copies ---- */
+/* ---- copying: runs on the coordinator's threads, so it does nothing else ---- */
 
 static bool copy_topic(struct arena *arena, const struct offsets_topic *topic, struct seen_group_topic *to)
 {
@@ -31,7 +31,7 @@ static bool copy_topic(struct arena *arena, const struct offsets_topic *topic, s
     return true;
 }
 
-/* The partitions at the front of the set that belong to one topic. */
+/* Removes the first topic's partitions from the set and returns them. */
 static struct partition_set take_assigned_topic(struct partition_set *set)
 {
     struct partition_set first = {.items = set->items, .count = 1};
@@ -84,9 +84,9 @@ static void look_at_group_of_shard(void *arg, const struct group *group)
     look->first = seen;
 }
 
-/* ---- measuring: after the commits were read, so that no lag is below zero ---- */
+/* ---- measuring: after the commits were read, so that no lag is negative ---- */
 
-/* False: out of memory. */
+/* Returns false if out of memory. */
 static bool add_assigned_topics(const struct group_look *look, struct seen_group *group)
 {
     for (struct partition_set rest = group->assigned; rest.count > 0;) {

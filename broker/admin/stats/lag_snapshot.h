@@ -1,6 +1,6 @@
-/* One look at all groups that are coordinated here, for metrics and charts; nobody's permission is asked for.
+/* A snapshot of all groups that this broker coordinates, for metrics and charts. It checks no ACLs.
  *
- * Thread: one that may block, and no coordinator's. */
+ * Thread: any that may block, except a coordinator's. */
 #ifndef PENSTOCK_BROKER_ADMIN_STATS_LAG_SNAPSHOT_H
 #define PENSTOCK_BROKER_ADMIN_STATS_LAG_SNAPSHOT_H
 
@@ -20,7 +20,7 @@ struct seen_group {
     const char *state;
     uint32_t member_count;
     uint64_t rebalances;
-    struct seen_group_topic *topics; /* with commits or assigned, without those that it has left */
+    struct seen_group_topic *topics; /* committed or assigned topics, except those that the group has left */
     uint32_t topic_count;
     struct partition_set assigned;
 };
@@ -28,13 +28,13 @@ struct seen_group {
 struct group_look {
     const struct api_env *api;
     const struct metadata_image *image;
-    struct arena *arena; /* has all of it */
+    struct arena *arena; /* owns all data of the snapshot */
     struct seen_group *first;
     bool failed;
 };
 
-/* NULL: they do not fit into GROUP_LOOK_BYTES_MAX. */
+/* Returns NULL if out of memory, or if the groups do not fit into GROUP_LOOK_BYTES_MAX. */
 struct group_look *group_look_new(const struct api_env *api);
-void group_look_free(struct group_look *look); /* NULL is fine */
+void group_look_free(struct group_look *look); /* accepts NULL */
 
 #endif

@@ -14,7 +14,7 @@
 #include <stdlib.h>
 
 #define QUESTIONS_BYTES_MAX (256u << 20)
-#define CONSUMER            (-1) /* whose end is the high watermark */
+#define CONSUMER            (-1) /* the replica id of a consumer, which sees up to the high watermark */
 #define VERSION             7
 
 struct offset_question {
@@ -25,12 +25,12 @@ struct offset_question {
     int64_t *answer;
 };
 
-/* To one leader, about one time: a request may name a partition only once.  The peers' thread has it until
- * `done`. */
+/* One ListOffsets request, for one leader and one timestamp, because a request may name a partition only
+ * once. The peers' thread owns it until `done` is posted. */
 struct offsets_request {
     struct peer_request peer;
     struct list_offsets_request body;
-    const struct offset_question *questions; /* sorted; several groups may ask the same */
+    const struct offset_question *questions; /* sorted; several groups may need the same offset */
     size_t count;
     sem_t *done;
 };
@@ -99,7 +99,7 @@ static void leader_listed_offsets(struct peer_request *peer, link_err_t error, c
     const struct offsets_request *request = CONTAINER_OF(peer, struct offsets_request, peer);
     const struct list_offsets_response *response = body;
 
-    (void)text; /* the peers log it */
+    (void)text; /* the peers module logs it */
     for (int32_t i = 0; error == LINK_ERR_NONE && i < response->topics_count; i++) {
         for (int32_t k = 0; k < response->topics[i].partitions_count; k++)
             answer_questions(request, response->topics[i].name, &response->topics[i].partitions[k]);
@@ -107,7 +107,7 @@ static void leader_listed_offsets(struct peer_request *peer, link_err_t error, c
     sem_post(request->done);
 }
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 static struct offsets_request *
 make_offsets_request(struct arena *arena, const struct offset_question *questions, size_t count, sem_t *done)
 {
@@ -170,7 +170,7 @@ static void put_questions_to_leaders(struct peers *peers, struct offset_question
         peers_ask(peers, first->leader, &request->peer);
     }
     while (under_way > 0)
-        under_way -= sem_wait(&done) == 0; /* else a signal */
+        under_way -= sem_wait(&done) == 0; /* retries after a signal */
     sem_destroy(&done);
     arena_free(arena);
 }

@@ -14,7 +14,7 @@
 
 struct batch_facts {
     int64_t timestamp_ms;
-    int64_t after_marker; /* the offset that follows; 0: the batch is no marker */
+    int64_t after_marker; /* the offset after the marker; 0 if the batch is not a marker */
 };
 
 /* The batch at an offset never changes, so an entry is never stale.  A new entry replaces the old one. */

@@ -1,6 +1,6 @@
-/* Finds the first record that a group has not read, from the headers of batches.
+/* Finds the first record that a group has not read, using only batch headers.
  *
- * A header that was read recently is cached.  Thread: any that may block. */
+ * Recently read headers are cached. Thread: any that may block. */
 #ifndef PENSTOCK_BROKER_ADMIN_STATS_RECORD_AGE_H
 #define PENSTOCK_BROKER_ADMIN_STATS_RECORD_AGE_H
 
@@ -11,8 +11,8 @@
 struct partition;
 
 struct next_record {
-    int64_t offset;       /* after the markers; `end` if only markers follow */
-    int64_t timestamp_ms; /* of its batch; -1: not known, or there is no record */
+    int64_t offset;       /* the first offset after the markers; `end` if only markers follow */
+    int64_t timestamp_ms; /* the batch's maximum timestamp; -1 if it is unknown or there is no record */
 };
 
 /* Skips the transaction markers at `offset`, up to `end`. */

@@ -1,10 +1,10 @@
-/* What the metadata says of replicas, in the words of Kafka's tools and metrics. */
+/* Replica states derived from the metadata, as Kafka's tools and metrics define them. */
 #ifndef PENSTOCK_BROKER_ADMIN_STATS_REPLICA_FACTS_H
 #define PENSTOCK_BROKER_ADMIN_STATS_REPLICA_FACTS_H
 
 #include "broker/metadata/image/image.h"
 
-/* Whether one is not in sync; those that a reassignment adds are not missed yet. */
+/* Returns whether a replica is out of sync. Replicas that a reassignment is adding do not count. */
 static inline bool partition_is_under_replicated(const struct metadata_partition *partition)
 {
     return partition->isr_count < partition->replica_count - partition->adding_count;

@@ -43,7 +43,7 @@ struct seen_topic {
     double rate;
 };
 
-/* What the topics were like at one moment. */
+/* A snapshot of all topics. */
 struct seen_topics {
     struct seen_topic *at;
     size_t count;
@@ -59,24 +59,24 @@ struct series {
     int64_t started_ms;
     struct lag_series *lags;
 
-    /* lock */
+    /* protected by `lock` */
     bool stopping;
     double values[SERIES_COUNT][SERIES_STEPS]; /* a ring */
-    uint64_t steps;                            /* taken since the start */
-    int64_t latest_ms;                         /* when the last one was */
+    uint64_t steps;                            /* samples since startup */
+    int64_t latest_ms;                         /* the time of the latest sample */
     struct seen_topics topics;
 
-    /* the thread's alone */
+    /* used only by the sampling thread */
     int64_t seen_us;
-    struct histogram flushes; /* all there were when it looked last */
-    struct loop_counts loops; /* the same */
+    struct histogram flushes; /* totals at the previous sample */
+    struct loop_counts loops; /* likewise */
     struct loop_traffic traffic;
     struct duration_sums produces;
     uint64_t errors;
     uint64_t broker_errors;
 };
 
-/* ---- looking ---- */
+/* ---- sampling ---- */
 
 static void forget_topics(struct seen_topics *topics)
 {
@@ -94,7 +94,7 @@ struct topic_look {
     struct series *series;
     struct seen_topics *to;
     double seconds;
-    int64_t written; /* records of all topics that were there before */
+    int64_t written; /* records written since the previous sample, without internal topics */
 };
 
 static bool look_at_topic(void *arg, const struct metadata_topic *topic)
@@ -109,7 +109,7 @@ static bool look_at_topic(void *arg, const struct metadata_topic *topic)
         return false;
     seen->id = topic->id;
     seen->end_total = topic_facts(look->series->admin->api->registry, topic).end_total;
-    /* a new topic began with nothing, but at the first look nothing is known */
+    /* a new topic started empty, but the first sample has no baseline */
     grown = seen->end_total - (before == NULL ? 0 : before->end_total);
     grown = grown < 0 ? 0 : grown; /* a partition's directory has failed */
     seen->rate = known == NULL || look->seconds <= 0 ? NAN : (double)grown / look->seconds;
@@ -120,7 +120,7 @@ static bool look_at_topic(void *arg, const struct metadata_topic *topic)
     return true;
 }
 
-/* Returns the records a second of all topics. */
+/* Returns the records per second of all topics. */
 static double look_at_topics(struct series *series, double seconds)
 {
     const struct metadata_image *image = metadata_acquire(series->admin->api->metadata);
@@ -146,7 +146,7 @@ static double look_at_topics(struct series *series, double seconds)
     return first || seconds <= 0 ? NAN : (double)look.written / seconds;
 }
 
-/* 99 of 100 syncs since the last look took no longer, in seconds. */
+/* Returns the 99th percentile of the sync times since the previous sample, in seconds. */
 static double look_at_flushes(struct series *series)
 {
     const struct log_manager *logs = series->admin->api->logs;
@@ -170,7 +170,7 @@ static double look_at_flushes(struct series *series)
     return recent.count == 0 ? NAN : (double)histogram_percentile(&recent, 99) / 1e6;
 }
 
-/* What clients have sent and got since the last look, and how busy the loops were with it. */
+/* Samples the client traffic and the load of the event loops since the previous sample. */
 static void look_at_loops(struct series *series, double seconds, double values[SERIES_COUNT])
 {
     struct network *network = series->admin->network;
@@ -226,7 +226,7 @@ static void look_at_errors(struct series *series, double seconds, double values[
     series->broker_errors = broker_errors;
 }
 
-/* Under the lock. */
+/* The caller holds the lock. */
 static void push_step(struct series *series, const double values[SERIES_COUNT])
 {
     for (unsigned i = 0; i < SERIES_COUNT; i++)
@@ -253,10 +253,10 @@ static void look_around(struct series *series)
     values[SERIES_CONNECTIONS] = network_connections(series->admin->network);
     series->seen_us = now_us;
     if (first)
-        return; /* rates need two looks */
+        return; /* rates need two samples */
     pthread_mutex_lock(&series->lock);
     for (double missed = 1.5; missed * SERIES_STEP_S < seconds && missed < SERIES_STEPS; missed++)
-        push_step(series, NULL); /* the machine slept: a gap, so that times stay right */
+        push_step(series, NULL); /* the machine was suspended: a gap keeps the times right */
     push_step(series, values);
     series->latest_ms = clock_wall_ms(series->admin->api->clock);
     pthread_mutex_unlock(&series->lock);
@@ -283,7 +283,7 @@ static void *keep_series(void *arg)
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct series *series_start(const struct admin *admin)
 {

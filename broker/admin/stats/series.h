@@ -1,7 +1,7 @@
-/* The numbers of the last hour, for charts without a Prometheus: one value each SERIES_STEP_S, in bounded
- * memory.
+/* Time series of the last hour, for charts without Prometheus: one value every SERIES_STEP_S seconds, in
+ * bounded memory.
  *
- * A thread of its own looks at the parts of the broker and keeps what it saw.  All functions: any thread. */
+ * A dedicated thread samples the broker. The functions may be called from any thread. */
 #ifndef PENSTOCK_BROKER_ADMIN_STATS_SERIES_H
 #define PENSTOCK_BROKER_ADMIN_STATS_SERIES_H
 
@@ -16,41 +16,43 @@ struct lag_series;
 struct series;
 
 enum series_id {
-    SERIES_WRITTEN_BYTES, /* that clients have sent; a second, as all that are no times */
-    SERIES_READ_BYTES,    /* that they got */
+    SERIES_WRITTEN_BYTES, /* bytes received from clients; this and the next five are per second */
+    SERIES_READ_BYTES,    /* bytes sent to clients */
     SERIES_RECORDS,
     SERIES_REQUESTS,
-    SERIES_ERRORS,        /* answers that say one */
-    SERIES_BROKER_ERRORS, /* the same without those of clients */
-    SERIES_PRODUCE_P50,   /* seconds */
+    SERIES_ERRORS,        /* responses with an error */
+    SERIES_BROKER_ERRORS, /* the same, without errors that clients caused */
+    SERIES_PRODUCE_P50,   /* this and the next two are in seconds */
     SERIES_PRODUCE_P99,
     SERIES_FLUSH_P99,
-    SERIES_BUSY, /* share of the loops' time */
+    SERIES_BUSY, /* the busy share of the event loops' time */
     SERIES_CONNECTIONS,
-    SERIES_FREE_BYTES, /* on the disks of all log directories */
+    SERIES_FREE_BYTES, /* summed over the disks of all log directories */
     SERIES_COUNT,
 };
 
-/* `admin` is borrowed until series_stop.  NULL: out of memory or threads. */
+/* `admin` is borrowed until series_stop. Returns NULL if out of memory or threads. */
 struct series *series_start(const struct admin *admin);
-void series_stop(struct series *series); /* NULL is fine */
+void series_stop(struct series *series); /* accepts NULL */
 
-/* -1: there is no such name. */
+/* Returns the enum series_id with this name, or -1 if there is none. */
 int series_find(struct str name);
-/* The latest value; NAN: not known. */
+/* Returns the latest value, or NAN if it is unknown. */
 double series_latest(struct series *series, enum series_id id);
-/* Records a second that a topic has got; NAN: not known yet. */
+/* Returns the records per second written to a topic, or NAN if that is not known yet. */
 double series_topic_rate(struct series *series, const struct uuid *topic);
 
-/* The lags of groups, looked at as often; NULL: there are none. */
+/* Returns the groups' lag series, which are sampled at the same times. Returns NULL if `series` is NULL. */
 struct lag_series *series_lags(struct series *series);
 
-/* When the daemon began to serve. */
+/* Returns the time at which the broker started to serve. */
 int64_t series_started_ms(const struct series *series);
-/* After how many days the disks are full if it goes on like this; NAN: never, or too little is known. */
+/* Estimates the days until the disks are full at the current rate. Returns NAN if they are not filling or
+ * there are too few samples. */
 double series_full_in_days(struct series *series);
 
-/* The last `steps` values at most, oldest first; returns how many, and when the first was taken. */
+/* Copies up to `steps` of the latest values, oldest first. Returns their number, and the time of the first
+ * in *ret_from_ms. */
 unsigned series_read(struct series *series, enum series_id id, unsigned steps, double to[SERIES_STEPS],
                      int64_t *ret_from_ms);
 

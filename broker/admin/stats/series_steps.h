@@ -1,4 +1,4 @@
-/* How often the series take a value, and how many they keep: an hour. */
+/* The sampling interval of the time series, and how many samples are kept: one hour. */
 #ifndef PENSTOCK_BROKER_ADMIN_STATS_SERIES_STEPS_H
 #define PENSTOCK_BROKER_ADMIN_STATS_SERIES_STEPS_H
 

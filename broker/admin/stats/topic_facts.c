@@ -13,7 +13,8 @@ int32_t topic_each_log(struct registry *registry, const struct metadata_topic *t
         unsigned visit;
 
         if (registry_find(registry, metadata_topic_name(topic), i, &partition) != PST_OK) {
-            missing += topic->partitions[i]->leader == METADATA_NO_LEADER; /* else another broker has it */
+            /* otherwise another broker has it */
+            missing += topic->partitions[i]->leader == METADATA_NO_LEADER;
             continue;
         }
         log = partition_enter_any(partition, &visit);

@@ -1,4 +1,4 @@
-/* What the partitions of a topic amount to, from memory.  Thread: any that may block for a moment. */
+/* Totals over the local partitions of a topic, from memory. Thread: any that may block briefly. */
 #ifndef PENSTOCK_BROKER_ADMIN_STATS_TOPIC_FACTS_H
 #define PENSTOCK_BROKER_ADMIN_STATS_TOPIC_FACTS_H
 
@@ -9,22 +9,24 @@ struct registry;
 
 struct topic_facts {
     int64_t bytes;
-    int64_t records_at_most; /* offsets in use: compaction and transactions leave gaps */
-    int64_t end_total;       /* grows with each record */
-    int32_t offline;         /* partitions without a directory that works */
+    int64_t records_at_most; /* offsets in use, including the gaps from compaction and transactions */
+    int64_t end_total;       /* the sum of the end offsets */
+    int32_t offline;         /* partitions without a working log directory */
 };
 
-/* fn sees the log of each partition that has one here; returns how many have none anywhere. */
+/* Calls fn for each local log of the topic. Returns the number of partitions that have no log here and are
+ * not served by another broker. */
 int32_t topic_each_log(struct registry *registry, const struct metadata_topic *topic,
                        void (*fn)(void *arg, struct log *log), void *arg);
 
 struct topic_facts topic_facts(struct registry *registry, const struct metadata_topic *topic);
-/* When the topic was written last; -1: never. */
+/* Returns the topic's newest record timestamp, or -1 if there is none. */
 int64_t topic_written_ms(struct registry *registry, const struct metadata_topic *topic);
-/* The settings in force; false: no partition has a log. */
+/* Gets the log settings in effect. Returns false if no partition has a local log. */
 bool topic_log_config(struct registry *registry, const struct metadata_topic *topic, struct log_config *ret);
 
-/* The first record at or after the time; end_offset where there is none below it.  Reads from the disk. */
+/* Returns the offset of the first record at or after time_ms, or end_offset if there is none below that.
+ * Reads from disk. */
 int64_t topic_offset_at(struct registry *registry, struct str topic, int32_t partition, int64_t time_ms,
                         int64_t end_offset);
 

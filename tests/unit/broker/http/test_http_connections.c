@@ -18,10 +18,10 @@ struct fixture {
     struct manual_clock clock;
     struct event_base *base;
     struct http_connections *connections;
-    struct bufferevent *sockets[SOCKETS]; /* NULL: closed */
+    struct bufferevent *sockets[SOCKETS]; /* NULL once closed */
 };
 
-/* As libevent's HTTP server does. */
+/* Frees the socket, as libevent's HTTP server does. */
 static void on_closed(struct bufferevent *socket, short what, void *arg)
 {
     assert_true((what & BEV_EVENT_TIMEOUT) != 0);
@@ -40,7 +40,7 @@ static void open_socket(struct fixture *f, unsigned i, enum http_phase phase)
     event_base_loop(f->base, EVLOOP_NONBLOCK);
 }
 
-/* The bytes are parsed at once, as a body is. */
+/* The bytes are consumed at once, as those of a body are. */
 static void receive_bytes(struct fixture *f, unsigned i, size_t length)
 {
     static char bytes[HTTP_BODY_BYTES_MAX];

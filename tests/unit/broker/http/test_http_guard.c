@@ -1,4 +1,4 @@
-/* Which requests are refused before anybody looks at their path. */
+/* The checks that refuse a request before it is routed. */
 #include "broker/http/http_guard.h"
 
 #include <setjmp.h>
@@ -49,7 +49,8 @@ static void requests_that_pages_of_others_can_make_are_refused(void **state)
         {0, {.changes = true, .encrypted = true, .host = "h", .origin = "https://h"}},
         {403, {.changes = true, .host = "h", .origin = "https://h"}},
         {0,
-         {.changes = true, .host = "h", .origin = "https://h", .fetch_site = "same-origin"}}, /* by a proxy */
+         /* through a proxy */
+         {.changes = true, .host = "h", .origin = "https://h", .fetch_site = "same-origin"}},
         {403, {.changes = true, .host = "h", .origin = "https://h", .fetch_site = "none"}},
         {0,
          {.changes = true, .host = "127.0.0.1:9644", .origin = "https://proxy", .fetch_site = "same-origin"}},
@@ -67,7 +68,7 @@ static void requests_that_pages_of_others_can_make_are_refused(void **state)
         {0,
          {.host = "localhost:9644",
           .origin = "http://evil.example",
-          .fetch_site = "cross-site"}}, /* reads nothing */
+          .fetch_site = "cross-site"}}, /* the page cannot read the response */
         {415, {.changes = true, .has_body = true, .host = "h"}},
         {415, {.changes = true, .has_body = true, .host = "h", .content_type = "text/plain"}},
         {415, {.changes = true, .has_body = true, .host = "h", .content_type = "application/jsonp"}},

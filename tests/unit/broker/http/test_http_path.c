@@ -1,4 +1,4 @@
-/* Paths with names of any text in them, and queries. */
+/* Parsing of paths with arbitrary names, and of queries. */
 #include "broker/http/http_path.h"
 
 #include <setjmp.h>
@@ -23,7 +23,7 @@ static void paths_fit_their_pattern_alone(void **state)
     static const struct {
         const char *path;
         const char *pattern;
-        const char *first; /* NULL: it does not fit */
+        const char *first; /* NULL if the path does not match */
         const char *second;
     } rows[] = {
         {"/groups", "/groups", "", ""},

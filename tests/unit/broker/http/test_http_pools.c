@@ -17,7 +17,7 @@
 
 #include <cmocka.h>
 
-#define BLOCKED    49 /* one more than may wait */
+#define BLOCKED    49 /* one more than the pool admits */
 #define ROUTES_MAX 200
 #define WAIT_MS    60000
 
