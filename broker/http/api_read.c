@@ -25,7 +25,7 @@ bool api_number(struct http_call *call, const char *name, int64_t initial, int64
     *ret = initial;
     if (text.length == 0 || (str_parse_i64(text, ret) && *ret >= min && *ret <= max))
         return true;
-    http_problem(call, 400, NULL, name, "%s: expected a whole number from %" PRId64 " to %" PRId64, name, min,
+    http_problem(call, 400, NULL, name, "%s: expected an integer from %" PRId64 " to %" PRId64, name, min,
                  max);
     return false;
 }
@@ -34,7 +34,7 @@ bool api_segment_number(struct http_call *call, unsigned index, int64_t max, int
 {
     if (str_parse_i64(call->values[index], ret) && *ret >= 0 && *ret <= max)
         return true;
-    http_problem(call, 404, NULL, NULL, "there is nothing at this path: '%.*s' should be a number",
+    http_problem(call, 404, NULL, NULL, "path not found: '%.*s' must be a number",
                  STR_FORMAT(call->values[index]));
     return false;
 }
@@ -54,14 +54,14 @@ struct json_reader api_body(const struct http_call *call)
 
 void api_body_unknown(struct json_reader *reader)
 {
-    json_fail(reader, "there is a name in it that means nothing here");
+    json_fail(reader, "it has an unknown field");
 }
 
 bool api_body_end(struct http_call *call, struct json_reader *reader)
 {
     if (json_end(reader))
         return true;
-    http_problem(call, 400, NULL, NULL, "the body is not the JSON that /api/v1/openapi.json describes: %s",
+    http_problem(call, 400, NULL, NULL, "invalid request body (see /api/v1/openapi.json): %s",
                  reader->problem);
     return false;
 }
@@ -186,7 +186,7 @@ bool api_list_begin(struct http_call *call, bool ranked, struct api_list *ret)
     ret->limit = (size_t)limit;
     ret->continued = after.length > 0;
     if (ret->continued && !read_after(ret, after)) {
-        http_problem(call, 400, NULL, "after", "after: expected what the page before had as \"next\"");
+        http_problem(call, 400, NULL, "after", "after: expected the \"next\" value of the previous page");
         return false;
     }
     return true;

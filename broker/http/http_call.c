@@ -221,7 +221,8 @@ void http_write_metrics(struct http_call *call)
     const struct http_server *server = exchange_of(call)->server;
 
     http_times_write(&server->times, &call->answer);
-    metric_single(&call->answer, "penstock_http_searches", "gauge", "Searches through records, by HTTP.",
+    metric_single(&call->answer, "penstock_http_searches", "gauge",
+                  "Record searches that are running or queued.",
                   server->pools[HTTP_ON_SEARCHER].requests + server->pools[HTTP_ON_FOLLOWER].requests);
     metrics_write_tls(call->admin->api->certificates, server->certificates, &call->answer);
 }
@@ -283,14 +284,15 @@ void http_respond(struct http_call *call, int status, const char *content_type)
 
     if (is_too_much(exchange->server, call->answer.length)) {
         http_header(call, "Retry-After", "10");
-        http_problem(call, 503, NULL, NULL, "too many large answers wait for clients to read them");
+        http_problem(call, 503, NULL, NULL,
+                     "too many large responses are waiting for slow clients; try again later");
         return;
     }
     if (call->answer.status != PST_OK) {
         enum pst_status reason = call->answer.status;
 
         buf_reset(&call->answer);
-        http_problem(call, 500, NULL, NULL, "the answer could not be made: %s", pst_status_text(reason));
+        http_problem(call, 500, NULL, NULL, "cannot build the response: %s", pst_status_text(reason));
         return;
     }
     exchange->status = status;

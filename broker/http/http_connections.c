@@ -86,7 +86,7 @@ static void on_input(struct evbuffer *input, const struct evbuffer_cb_info *info
     connection->input_us = clock_monotonic_us(connection->all->clock);
     set_input_bytes(connection, connection->input_bytes + info->n_added);
     if (connection->input_bytes > INPUT_BYTES_MAX)
-        close_slot(connection, "the client sent more than one request may have");
+        close_slot(connection, "the request is too large");
     else if (connection->input_bytes > SMALL_INPUT_BYTES &&
              connection->all->input_bytes > ALL_INPUT_BYTES_MAX)
         close_slot(connection, "too many large requests are being received at once");

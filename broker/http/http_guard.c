@@ -112,18 +112,16 @@ int http_guard(const struct http_head *head, const char *hosts, struct buf *deta
     if (!head->changes)
         return 0;
     if (head->origin != NULL && !is_same_origin(head, hosts)) {
-        buf_printf(
-            detail,
-            "the request comes from a page of %.200s, which may change nothing here; if that is a proxy "
-            "for this broker, make it pass on the Host header with its port (nginx: proxy_set_header "
-            "Host $http_host), or add that origin to penstock.http.hosts",
-            head->origin);
+        buf_printf(detail,
+                   "a page of origin %.200s may not make changes; if that is a proxy for this broker, make "
+                   "it forward the Host header with its port (nginx: proxy_set_header Host $http_host), or "
+                   "add that origin to penstock.http.hosts",
+                   head->origin);
         return FORBIDDEN;
     }
     if (head->fetch_site != NULL && strcmp(head->fetch_site, "same-origin") != 0 &&
         strcmp(head->fetch_site, "none") != 0) {
-        buf_append_text(detail,
-                        "the request comes from a page of another site, which may change nothing here");
+        buf_append_text(detail, "a page of another site may not make changes");
         return FORBIDDEN;
     }
     if (head->has_body && !is_json(head->content_type)) {

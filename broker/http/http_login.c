@@ -156,7 +156,7 @@ static void map_certificate(struct attempt *attempt)
         attempt->principal = principal_new(STR_LITERAL("User"), buf_view(&name), call->principal->host);
     if (attempt->principal == NULL)
         refuse_attempt(attempt, "no rule of ssl.principal.mapping.rules matches the subject",
-                       "the client certificate names no user; see ssl.principal.mapping.rules");
+                       "the client certificate maps to no user; see ssl.principal.mapping.rules");
     buf_free(&name);
 }
 
@@ -303,12 +303,12 @@ static bool admit_anonymous(struct http_exchange *exchange)
         respond_refused(exchange, true, "log in with a user name and password, or a token");
     } else if (!may_be_anonymous_here(exchange)) {
         http_problem(call, 403, NULL, NULL,
-                     "without a login this is served only to the broker's own machine%s; set "
-                     "penstock.http.anonymous=true to serve everybody who reaches this address",
+                     "anonymous requests are accepted only from the broker's own machine%s; set "
+                     "penstock.http.anonymous=true to accept them from any host",
                      exchange->proxied ? ", and not through a proxy" : "");
     } else if (!is_known_host(exchange)) {
         LOG_WARN("http.refused",
-                 "peer=%s host=\"%s\" reason=\"unknown name; if it is this broker's, add it to "
+                 "peer=%s host=\"%s\" reason=\"unknown host name; if it is this broker's, add it to "
                  "penstock.http.hosts\"",
                  exchange->peer, audit_escape(str_of(exchange->host), &host));
         http_problem(call, 421, NULL, NULL,

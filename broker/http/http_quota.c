@@ -163,8 +163,8 @@ static bool is_within(struct http_exchange *exchange, enum quota_kind kind)
     snprintf(seconds, sizeof seconds, "%lld", (long long)(wait_ms + 999) / 1000);
     http_header(&exchange->call, "Retry-After", seconds);
     http_problem(&exchange->call, 429, "THROTTLING_QUOTA_EXCEEDED", NULL,
-                 "%.*s is over the quota %s; try again in %s s", STR_FORMAT(exchange->call.principal->name),
-                 quota_key(kind), seconds);
+                 "%.*s has exceeded the quota %s; try again in %s s",
+                 STR_FORMAT(exchange->call.principal->name), quota_key(kind), seconds);
     return false;
 }
 

@@ -105,7 +105,7 @@ static bool may_run(struct http_call *call)
 {
     if (call->route->method == HTTP_GET || OPTION_NOW(call->options, http_write))
         return true;
-    http_problem(call, 403, NULL, NULL, "nothing is changed by HTTP here: penstock.http.write is false");
+    http_problem(call, 403, NULL, NULL, "changes over HTTP are disabled: penstock.http.write is false");
     return false;
 }
 
@@ -130,7 +130,8 @@ static bool check_parameters(struct http_call *call)
     if (str_is_null(name))
         return true;
     if (!str_equal_text(call->values[0], "-")) {
-        http_problem(call, 400, NULL, "name", "with the parameter name, the path must have - for the name");
+        http_problem(call, 400, NULL, "name",
+                     "with the parameter 'name', the path must have '-' in place of the name");
         return false;
     }
     call->values[0] = name;
@@ -185,7 +186,7 @@ static void run(struct http_exchange *exchange)
     } else if (!submit(exchange, place)) {
         http_header(call, "Retry-After", "1");
         http_problem(call, 503, NULL, NULL,
-                     "the daemon is starting or stopping; /health/ready says how far it is");
+                     "the broker is starting or stopping; /health/ready shows its state");
     }
 }
 
@@ -237,7 +238,7 @@ static void refuse_method(struct http_call *call, unsigned methods)
              (methods & HTTP_DELETE) != 0 ? "DELETE, " : "");
     allowed[strlen(allowed) - 2] = '\0';
     http_header(call, "Allow", allowed);
-    http_problem(call, 405, NULL, NULL, "this path takes %s", allowed);
+    http_problem(call, 405, NULL, NULL, "this path allows only %s", allowed);
 }
 
 static bool has_header(const struct evkeyvalq *headers, const char *name, const char *value)
@@ -353,11 +354,11 @@ static void serve(struct http_exchange *exchange)
     if (call->route == NULL && methods != 0)
         refuse_method(call, methods);
     else if (call->route == NULL)
-        http_problem(call, 404, NULL, NULL, "there is nothing at this path");
+        http_problem(call, 404, NULL, NULL, "path not found");
     else if (question != NULL &&
              !http_query_parse(str_of_bytes(question + 1, target.length - path.length - 1), call->arena,
                                &call->query))
-        http_problem(call, 400, NULL, NULL, "the part after '?' is not well formed");
+        http_problem(call, 400, NULL, NULL, "the query string is malformed, or has too many parameters");
     else if (!copy_body(exchange))
         http_problem(call, 500, NULL, NULL, "out of memory");
     else

@@ -29,7 +29,8 @@ void http_times_write(const struct http_times *times, struct buf *to)
     unsigned count = atomic_load_explicit(&times->count, memory_order_acquire);
 
     metric_family(to, "penstock_http_request_seconds", "histogram",
-                  "From a request by HTTP to the end of its answer; without a route: refused at once.");
+                  "Time from an HTTP request to the end of its response. The route is empty if the request "
+                  "was refused before routing.");
     for (unsigned i = 0; i < count; i++) {
         const struct http_timed *timed = &times->at[i];
         struct duration_sums sums = {0};

@@ -28,9 +28,9 @@ void metrics_write_tls(struct certificates *listeners, struct certificates *http
 {
     struct expiry_family families[] = {
         {.name = "penstock_tls_certificate_expiry_timestamp_seconds",
-         .help = "When the first certificate in the chains of the key store expires."},
+         .help = "Earliest expiry time of the certificates in the key store's chains."},
         {.name = "penstock_tls_crl_expiry_timestamp_seconds",
-         .help = "When the first certificate revocation list expires.",
+         .help = "Earliest expiry time of the certificate revocation lists.",
          .of_crls = true},
     };
 

@@ -69,9 +69,10 @@ static void write_files(struct buf *to)
     int64_t open = open_files();
 
     if (open >= 0)
-        metric_single(to, "process_open_fds", "gauge", "Open files and connections.", open);
+        metric_single(to, "process_open_fds", "gauge", "Open file descriptors, including sockets.", open);
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY)
-        metric_single(to, "process_max_fds", "gauge", "How many may be open.", (int64_t)limit.rlim_cur);
+        metric_single(to, "process_max_fds", "gauge", "The limit on open file descriptors.",
+                      (int64_t)limit.rlim_cur);
 }
 
 static void write_process(int64_t started_ms, struct buf *to)
@@ -84,17 +85,18 @@ static void write_process(int64_t started_ms, struct buf *to)
     metric_label(to, "version", STR_LITERAL(PENSTOCK_VERSION));
     metric_value(to, 1);
     if (started_ms >= 0) {
-        metric_family(to, "process_start_time_seconds", "gauge", "When the daemon began to serve.");
+        metric_family(to, "process_start_time_seconds", "gauge",
+                      "Unix time at which the broker started to serve.");
         metric_name(to, "process_start_time_seconds");
         metric_value_seconds(to, started_ms * 1000);
     }
     getrusage(RUSAGE_SELF, &usage);
     timeradd(&usage.ru_utime, &usage.ru_stime, &used);
-    metric_family(to, "process_cpu_seconds_total", "counter", "Processor time of the daemon.");
+    metric_family(to, "process_cpu_seconds_total", "counter", "User and system CPU time of the broker.");
     metric_name(to, "process_cpu_seconds_total");
     metric_value_seconds(to, (int64_t)used.tv_sec * 1000000 + used.tv_usec);
     metric_single(to, "process_resident_memory_bytes", "gauge",
-                  "Memory of the daemon, mapped files included.", resident_bytes());
+                  "Resident memory of the broker, including mapped files.", resident_bytes());
     write_files(to);
 }
 
@@ -113,8 +115,9 @@ static void write_closed(const struct network *network, struct buf *to)
         [CONN_FATE_LIMIT] = "limit",   [CONN_FATE_REFUSED] = "refused", [CONN_FATE_OPERATOR] = "operator",
         [CONN_FATE_ERROR] = "error"};
 
-    metric_family(to, "penstock_connections_closed_total", "counter",
-                  "Connections that have ended; client: it has left by itself.");
+    metric_family(
+        to, "penstock_connections_closed_total", "counter",
+        "Closed connections, by reason. The reason client means that the client closed the connection.");
     for (unsigned i = 0; i < network->listen.count; i++) {
         for (unsigned fate = CONN_FATE_CLIENT; fate < CONN_FATE_COUNT; fate++) {
             begin_listener(network, to, "penstock_connections_closed_total", i);
@@ -126,12 +129,12 @@ static void write_closed(const struct network *network, struct buf *to)
 
 static void write_connections(const struct network *network, struct buf *to)
 {
-    metric_family(to, "penstock_connections", "gauge", "Open connections of clients, by listener.");
+    metric_family(to, "penstock_connections", "gauge", "Open client connections, by listener.");
     for (unsigned i = 0; i < network->listen.count; i++) {
         begin_listener(network, to, "penstock_connections", i);
         metric_value(to, listener_connections(network->listeners[i]));
     }
-    metric_family(to, "penstock_connections_opened_total", "counter", "Connections that were let in.");
+    metric_family(to, "penstock_connections_opened_total", "counter", "Accepted connections.");
     for (unsigned i = 0; i < network->listen.count; i++) {
         begin_listener(network, to, "penstock_connections_opened_total", i);
         metric_value(to, (int64_t)listener_opened(network->listeners[i]));
@@ -141,12 +144,12 @@ static void write_connections(const struct network *network, struct buf *to)
 
 static void write_traffic(struct network *network, struct buf *to)
 {
-    metric_family(to, "penstock_received_bytes_total", "counter", "What clients have sent.");
+    metric_family(to, "penstock_received_bytes_total", "counter", "Bytes received from clients.");
     for (unsigned i = 0; i < network->listen.count; i++) {
         begin_listener(network, to, "penstock_received_bytes_total", i);
         metric_value(to, (int64_t)network_traffic(network, i).received_bytes);
     }
-    metric_family(to, "penstock_sent_bytes_total", "counter", "What clients got.");
+    metric_family(to, "penstock_sent_bytes_total", "counter", "Bytes sent to clients.");
     for (unsigned i = 0; i < network->listen.count; i++) {
         begin_listener(network, to, "penstock_sent_bytes_total", i);
         metric_value(to, (int64_t)network_traffic(network, i).sent_bytes);
@@ -158,7 +161,7 @@ static void write_loops(struct network *network, struct buf *to)
     unsigned count = network_loops(network);
 
     metric_family(to, "penstock_loop_busy_seconds_total", "counter",
-                  "Processor time of each event loop: one second a second is all it can do.");
+                  "CPU time of each event loop. At a rate of 1 the loop is saturated.");
     for (unsigned i = 0; i < count; i++) {
         metric_name(to, "penstock_loop_busy_seconds_total");
         metric_label_number(to, "loop", i);
@@ -171,7 +174,7 @@ static void write_network(const struct admin *admin, struct buf *to)
     write_connections(admin->network, to);
     write_traffic(admin->network, to);
     write_loops(admin->network, to);
-    metric_single(to, "penstock_workers_backlog", "gauge", "Jobs that wait for the disk, or are at it.",
+    metric_single(to, "penstock_workers_backlog", "gauge", "Disk jobs that are queued or running.",
                   workers_backlog(admin->api->workers) + workers_backlog(admin->api->syncers));
 }
 
@@ -184,7 +187,7 @@ static void write_requests(const struct admin *admin, struct buf *to)
     const struct api_row *rows = dispatch_rows(&row_count);
 
     metric_family(to, "penstock_request_seconds", "histogram",
-                  "From a request to its answer; of a Fetch without its wait for records.");
+                  "Time from a request to its response, excluding the time that a Fetch waits for records.");
     for (unsigned i = 0; i < row_count; i++) {
         struct duration_sums sums = api_loops_times(admin->api->loops, loop_count, rows[i].key);
 
@@ -200,9 +203,8 @@ static void write_errors(struct buf *to)
     unsigned row_count;
     const struct api_row *rows = dispatch_rows(&row_count);
 
-    metric_family(
-        to, "penstock_request_errors_total", "counter",
-        "Answers with this error; class broker: something is wrong here, client: with what was asked.");
+    metric_family(to, "penstock_request_errors_total", "counter",
+                  "Responses with this error. The class says whether the broker or the client is at fault.");
     for (unsigned i = 0; i < row_count; i++) {
         for (int16_t error = -1; strcmp(kafka_error_name(error), "UNKNOWN") != 0; error++) {
             uint64_t count = request_errors_count(rows[i].key, error);
@@ -222,9 +224,9 @@ static void write_transactions(const struct admin *admin, struct buf *to)
 {
     struct open_txns open = txns_survey(admin->api->txns);
 
-    metric_single(to, "penstock_transactions_open", "gauge", "Transactions that have not ended.", open.count);
+    metric_single(to, "penstock_transactions_open", "gauge", "Open transactions.", open.count);
     metric_family(to, "penstock_transaction_oldest_open_seconds", "gauge",
-                  "For how long the oldest of them has been open; 0: there is none.");
+                  "Age of the oldest open transaction, or 0 if there is none.");
     metric_name(to, "penstock_transaction_oldest_open_seconds");
     metric_value_seconds(to, open.oldest_ms * 1000);
 }
@@ -234,14 +236,15 @@ static void write_coordinators(const struct api_env *api, struct buf *to)
     const struct coordinator_counts counts[] = {coordinator_count(api->groups), coordinator_count(api->txns)};
 
     metric_family(to, "penstock_coordinator_write_seconds", "histogram",
-                  "How long commits of offsets and transactions waited for their topic.");
+                  "Time that offset commits and transactions waited for writes to their internal topic.");
     for (unsigned i = 0; i < 2; i++) {
         const struct metric_tag topic = {"topic", str_of(counts[i].topic)};
 
         metric_durations(to, "penstock_coordinator_write_seconds", &topic, 1, &counts[i].writes);
     }
     metric_family(to, "penstock_coordinator_loading_partitions", "gauge",
-                  "Partitions that are being read back; their groups and transactions wait.");
+                  "Partitions that the coordinator is loading. Their groups and transactions are unavailable "
+                  "meanwhile.");
     for (unsigned i = 0; i < 2; i++) {
         metric_name(to, "penstock_coordinator_loading_partitions");
         metric_label(to, "topic", str_of(counts[i].topic));
@@ -251,13 +254,15 @@ static void write_coordinators(const struct api_env *api, struct buf *to)
 
 static void write_quotas(const struct quotas *quotas, struct buf *to)
 {
-    metric_family(to, "penstock_quota_waits_total", "counter", "How often clients had to wait for a quota.");
+    metric_family(to, "penstock_quota_waits_total", "counter",
+                  "Number of times that clients were throttled.");
     for (unsigned kind = 0; kind < QUOTA_KINDS; kind++) {
         metric_name(to, "penstock_quota_waits_total");
         metric_label(to, "quota", str_of(quota_key((enum quota_kind)kind)));
         metric_value(to, (int64_t)quotas_waits(quotas, (enum quota_kind)kind).count);
     }
-    metric_family(to, "penstock_quota_wait_seconds_total", "counter", "For how long, all together.");
+    metric_family(to, "penstock_quota_wait_seconds_total", "counter",
+                  "Total time for which clients were throttled.");
     for (unsigned kind = 0; kind < QUOTA_KINDS; kind++) {
         metric_name(to, "penstock_quota_wait_seconds_total");
         metric_label(to, "quota", str_of(quota_key((enum quota_kind)kind)));
@@ -297,7 +302,7 @@ void answer_metrics(struct http_call *call)
     write_coordinators(admin->api, to);
     write_quotas(admin->api->quotas, to);
     http_write_metrics(call);
-    metric_single(to, "penstock_http_search_read_bytes_total", "counter", "What searches by HTTP have read.",
+    metric_single(to, "penstock_http_search_read_bytes_total", "counter", "Bytes read by record searches.",
                   (int64_t)search_read_bytes());
     partition_look_free(partitions);
     group_look_free(groups);

@@ -75,15 +75,16 @@ static void write_compaction(struct log_manager *logs, struct buf *to)
     if (!cleaner_count(logs, &counts))
         return;
     metric_single(to, "penstock_compaction_read_bytes_total", "counter",
-                  "Read by compactions that have ended.", (int64_t)counts.read_bytes);
-    metric_single(to, "penstock_compaction_written_bytes_total", "counter", "What they have kept.",
-                  (int64_t)counts.written_bytes);
+                  "Bytes read by finished compactions.", (int64_t)counts.read_bytes);
+    metric_single(to, "penstock_compaction_written_bytes_total", "counter",
+                  "Bytes written by finished compactions.", (int64_t)counts.written_bytes);
     metric_single(to, "penstock_compaction_waiting_partitions", "gauge",
-                  "Partitions that ask for a compaction.", counts.waiting);
+                  "Partitions that are waiting for compaction.", counts.waiting);
     metric_single(to, "penstock_compaction_failed_partitions", "gauge",
-                  "Partitions that cannot be compacted: the log says why.", counts.failed);
-    metric_family(to, "penstock_compaction_oldest_dirty_seconds", "gauge",
-                  "For how long a partition has asked for its compaction, at most; 0: none does.");
+                  "Partitions that cannot be compacted. The broker's log says why.", counts.failed);
+    metric_family(
+        to, "penstock_compaction_oldest_dirty_seconds", "gauge",
+        "The longest time that a partition has been waiting for compaction, or 0 if none is waiting.");
     metric_name(to, "penstock_compaction_oldest_dirty_seconds");
     metric_value_seconds(to, counts.oldest_ms * 1000);
 }
@@ -96,7 +97,7 @@ static void write_data_path(struct buf *to)
     struct window_budget limits = window_budget_limits();
 
     metric_family(to, "penstock_log_appended_bytes_total", "counter",
-                  "Bytes appended to partitions: copied into a mapping of the segment, or written.");
+                  "Bytes appended to partitions, by method: through a memory mapping or with a write call.");
     for (unsigned i = 0; i < LANDING_METHOD_COUNT; i++) {
         metric_name(to, "penstock_log_appended_bytes_total");
         metric_label(to, "method", str_of(methods[i]));
@@ -104,11 +105,11 @@ static void write_data_path(struct buf *to)
     }
     metric_single(to, "penstock_sendfile_bytes_total", "counter",
                   "Bytes of records that were served with sendfile.", (int64_t)transport_sendfile_bytes());
-    metric_single(to, "penstock_log_windows", "gauge", "Partitions that have a window prepared for appends.",
+    metric_single(to, "penstock_log_windows", "gauge", "Partitions that have a mapped window for appends.",
                   used.windows);
     metric_single(to, "penstock_log_windows_max", "gauge", "The limit on penstock_log_windows.",
                   limits.windows);
-    metric_single(to, "penstock_log_window_bytes", "gauge", "Size of all windows together.", used.bytes);
+    metric_single(to, "penstock_log_window_bytes", "gauge", "Total size of the mapped windows.", used.bytes);
     metric_single(to, "penstock_log_window_bytes_max", "gauge", "The limit on penstock_log_window_bytes.",
                   limits.bytes);
 }
@@ -117,31 +118,31 @@ void metrics_write_dirs(struct log_manager *logs, struct buf *to)
 {
     unsigned count = log_manager_dir_count(logs);
 
-    metric_family(to, "penstock_log_dir_online", "gauge",
-                  "1: in use; 0: failed, until the daemon is restarted.");
+    metric_family(
+        to, "penstock_log_dir_online", "gauge",
+        "1 if the log directory is online. A failed directory stays at 0 until the broker restarts.");
     for (unsigned i = 0; i < count; i++) {
         begin_dir(to, "penstock_log_dir_online", log_manager_dir(logs, i));
         metric_value(to, !log_dir_is_offline(log_manager_dir(logs, i)));
     }
     metric_family(to, "penstock_log_dir_cordoned", "gauge",
-                  "1: it gets no new partitions (cordoned.log.dirs).");
+                  "1 if the log directory gets no new partitions (cordoned.log.dirs).");
     for (unsigned i = 0; i < count; i++) {
         begin_dir(to, "penstock_log_dir_cordoned", log_manager_dir(logs, i));
         metric_value(to, log_dir_is_cordoned(log_manager_dir(logs, i)));
     }
     write_space(logs, to, "penstock_log_dir_free_bytes", "Free space of the directory's file system.", true);
     write_space(logs, to, "penstock_log_dir_total_bytes", "Size of the directory's file system.", false);
-    metric_family(to, "penstock_log_flush_seconds", "histogram",
-                  "How long syncing records to the disk took.");
+    metric_family(to, "penstock_log_flush_seconds", "histogram", "Time taken to sync records to disk.");
     for (unsigned i = 0; i < count; i++)
         write_flushes(log_manager_dir(logs, i), to);
     metric_family(
         to, "penstock_log_deleted_bytes_total", "counter",
-        "Records that were deleted: by retention.ms, by retention.bytes, or because somebody asked.");
+        "Bytes of deleted records, by reason: retention.ms, retention.bytes or a DeleteRecords request.");
     for (unsigned i = 0; i < count; i++)
         write_deleted(log_manager_dir(logs, i), to);
     metric_family(to, "penstock_log_cold_read_bytes_total", "counter",
-                  "What consumers wanted and was not in memory any more.");
+                  "Bytes that consumers fetched and that were not in the page cache.");
     for (unsigned i = 0; i < count; i++) {
         begin_dir(to, "penstock_log_cold_read_bytes_total", log_manager_dir(logs, i));
         metric_value(to, (int64_t)*log_dir_cold_bytes(log_manager_dir(logs, i)));

@@ -31,8 +31,7 @@ static void write_members(const struct group_look *look, struct buf *to)
         metric_label(to, "group", group->id);
         metric_value(to, group->member_count);
     }
-    metric_family(to, "penstock_group_rebalances_total", "counter",
-                  "How often partitions were shared out anew.");
+    metric_family(to, "penstock_group_rebalances_total", "counter", "Rebalances of the group.");
     for (const struct seen_group *group = look->first; group != NULL; group = group->next) {
         metric_name(to, "penstock_group_rebalances_total");
         metric_label(to, "group", group->id);
@@ -127,7 +126,7 @@ void metrics_write_groups(const struct group_look *look, struct buf *to)
                   "Records in assigned partitions for which the group has committed no offset.");
     write_group_topics(look, to, write_uncommitted);
     metric_family(to, "penstock_group_committed_records_total", "counter",
-                  "By how much the group's commits went forward.");
+                  "Number of offsets by which the group's commits have advanced.");
     write_group_topics(look, to, write_committed);
 }
 

@@ -8,11 +8,12 @@
 enum leader_metric { LEADER, IS_PREFERRED, REPLICAS, IN_SYNC, IS_UNDER_REPLICATED, LEADER_METRIC_COUNT };
 
 static const char *const families[LEADER_METRIC_COUNT][2] = {
-    [LEADER] = {"penstock_partition_leader", "Node id of the leader; -1: there is none."},
-    [IS_PREFERRED] = {"penstock_partition_leader_is_preferred", "1: the first replica is the leader."},
+    [LEADER] = {"penstock_partition_leader", "Node id of the leader, or -1 if there is none."},
+    [IS_PREFERRED] = {"penstock_partition_leader_is_preferred",
+                      "1 if the leader is the preferred (first) replica."},
     [REPLICAS] = {"penstock_partition_replicas", "Number of replicas."},
     [IN_SYNC] = {"penstock_partition_in_sync_replicas", "Number of replicas in the ISR."},
-    [IS_UNDER_REPLICATED] = {"penstock_partition_under_replicated", "1: a replica is not in the ISR."},
+    [IS_UNDER_REPLICATED] = {"penstock_partition_under_replicated", "1 if a replica is not in the ISR."},
 };
 
 struct leader_writer {

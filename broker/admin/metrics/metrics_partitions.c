@@ -179,7 +179,9 @@ void metrics_write_topics(const struct partition_look *look, struct buf *to)
 
     for (size_t i = 0; i < look->count; i++)
         offline += look->at[i].offline;
-    metric_family(to, "penstock_partitions", "gauge", "Partitions; offline: their log directory has failed.");
+    metric_family(
+        to, "penstock_partitions", "gauge",
+        "Partitions with a replica on this broker. They are offline if their log directory has failed.");
     metric_name(to, "penstock_partitions");
     metric_label(to, "state", STR_LITERAL("online"));
     metric_value(to, (int64_t)look->count - offline);
@@ -187,18 +189,19 @@ void metrics_write_topics(const struct partition_look *look, struct buf *to)
     metric_label(to, "state", STR_LITERAL("offline"));
     metric_value(to, offline);
 
-    metric_family(to, "penstock_topic_partitions", "gauge", "Partitions of the topic.");
+    metric_family(to, "penstock_topic_partitions", "gauge",
+                  "Partitions of the topic with a replica on this broker.");
     write_topic_family(look, to, "penstock_topic_partitions", topic_partitions);
-    metric_family(to, "penstock_topic_size_bytes", "gauge", "What the topic's records take on the disk.");
+    metric_family(to, "penstock_topic_size_bytes", "gauge", "Size of the topic's logs on this broker.");
     write_topic_family(look, to, "penstock_topic_size_bytes", topic_size_bytes);
-    metric_family(
-        to, "penstock_topic_written_records_total", "counter",
-        "Offsets given to records since the topic was made; markers of transactions have one, too.");
+    metric_family(to, "penstock_topic_written_records_total", "counter",
+                  "Offsets assigned since the topic was created, including those of transaction markers.");
     write_topic_family(look, to, "penstock_topic_written_records_total", topic_written_records);
     metric_family(to, "penstock_topic_written_bytes_total", "counter",
-                  "Batches of records that were written.");
+                  "Bytes of record batches written to the topic.");
     write_topic_family(look, to, "penstock_topic_written_bytes_total", topic_written_bytes);
-    metric_family(to, "penstock_topic_read_bytes_total", "counter", "Batches of records that consumers got.");
+    metric_family(to, "penstock_topic_read_bytes_total", "counter",
+                  "Bytes of record batches sent to consumers.");
     write_topic_family(look, to, "penstock_topic_read_bytes_total", topic_read_bytes);
 }
 
@@ -243,11 +246,11 @@ void metrics_write_partitions(const struct partition_look *look, struct buf *to)
     write_partition_family(look, to, "penstock_partition_start_offset", start_offset,
                            "Offset of the oldest record.");
     write_partition_family(look, to, "penstock_partition_end_offset", end_offset,
-                           "Offset of the next record: its rate is that of records produced.");
+                           "The log end offset. Its rate is the rate of produced records.");
     write_partition_family(look, to, "penstock_partition_size_bytes", size_bytes,
-                           "What the records take on the disk.");
+                           "Size of the partition's log.");
     write_partition_family(look, to, "penstock_partition_mapped", is_mapped,
-                           "1: batches are copied into a mapping of the segment; 0: they are written.");
+                           "1 if batches are appended through a memory mapping, 0 if with a write call.");
 }
 
 /* ---- directories ---- */
@@ -256,7 +259,7 @@ void metrics_write_dir_sizes(const struct partition_look *look, struct buf *to)
 {
     const struct log_manager *logs = look->admin->api->logs;
 
-    metric_family(to, "penstock_log_dir_size_bytes", "gauge", "What the partitions in the directory take.");
+    metric_family(to, "penstock_log_dir_size_bytes", "gauge", "Total size of the logs in the directory.");
     for (unsigned i = 0; i < log_manager_dir_count(logs); i++) {
         const struct log_dir *dir = log_manager_dir(logs, i);
         int64_t sum = 0;

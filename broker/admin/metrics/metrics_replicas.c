@@ -100,23 +100,24 @@ static void write_by_label(struct buf *to, const char *name, const char *label, 
 
 static void write_partition_counts(const struct replica_counts *counts, struct buf *to)
 {
-    metric_family(to, "penstock_replicas", "gauge", "Partitions that this broker leads, or follows.");
+    metric_family(to, "penstock_replicas", "gauge", "Replicas on this broker, by role.");
     write_by_label(to, "penstock_replicas", "role", "leader", counts->led);
     write_by_label(to, "penstock_replicas", "role", "follower", counts->followed);
     metric_single(to, "penstock_under_replicated_partitions", "gauge",
-                  "Partitions led here of which a replica is not in sync.", counts->under_replicated);
+                  "Partitions that this broker leads and that have a replica outside the ISR.",
+                  counts->under_replicated);
+    metric_single(to, "penstock_under_min_isr_partitions", "gauge",
+                  "Partitions that this broker leads and whose ISR is smaller than min.insync.replicas. They "
+                  "refuse acks=all.",
+                  counts->under_min);
     metric_single(
-        to, "penstock_under_min_isr_partitions", "gauge",
-        "Partitions led here that refuse acks=all: min.insync.replicas wants more replicas in sync.",
-        counts->under_min);
-    metric_single(to, "penstock_at_min_isr_partitions", "gauge",
-                  "Partitions led here that refuse acks=all once one more replica in sync is missing.",
-                  counts->at_min);
+        to, "penstock_at_min_isr_partitions", "gauge",
+        "Partitions that this broker leads and that will refuse acks=all if their ISR shrinks again.",
+        counts->at_min);
     metric_single(to, "penstock_reassigning_partitions", "gauge",
-                  "Partitions led here whose replicas are being moved to other brokers.",
-                  counts->reassigning);
+                  "Partitions that this broker leads and that are being reassigned.", counts->reassigning);
     metric_single(to, "penstock_leaderless_partitions", "gauge",
-                  "Partitions of the whole cluster that nobody leads.", counts->leaderless);
+                  "Partitions in the whole cluster that have no leader.", counts->leaderless);
 }
 
 static void write_isr_counts(struct buf *to)
@@ -124,17 +125,17 @@ static void write_isr_counts(struct buf *to)
     struct isr_counts counts = isr_counts();
 
     metric_single(to, "penstock_isr_shrinks_total", "counter",
-                  "How often partitions led here have lost a replica in sync.", (int64_t)counts.shrinks);
-    metric_single(to, "penstock_isr_expands_total", "counter", "How often they have got one back.",
-                  (int64_t)counts.expands);
+                  "ISR shrinks of partitions that this broker leads.", (int64_t)counts.shrinks);
+    metric_single(to, "penstock_isr_expands_total", "counter",
+                  "ISR expansions of partitions that this broker leads.", (int64_t)counts.expands);
     metric_single(to, "penstock_isr_failed_updates_total", "counter",
-                  "Changes of the replicas in sync that controllers have refused.", (int64_t)counts.failures);
+                  "ISR changes that the controller has rejected.", (int64_t)counts.failures);
 }
 
 static void write_lags(const struct replica_counts *counts, struct buf *to)
 {
     metric_family(to, "penstock_follower_lag_records", "gauge",
-                  "Records of partitions led here that this other broker has yet to copy, all together.");
+                  "Total lag of this follower over the partitions that this broker leads.");
     for (unsigned i = 0; counts->lags != NULL && i < metadata_broker_count(counts->image); i++) {
         if (!counts->lags[i].known)
             continue;
@@ -143,8 +144,7 @@ static void write_lags(const struct replica_counts *counts, struct buf *to)
         metric_value(to, counts->lags[i].records);
     }
     metric_single(to, "penstock_replica_lag_max_records", "gauge",
-                  "The most records that this broker lacks of a partition that it follows.",
-                  counts->own_lag_max);
+                  "The largest lag of this broker as a follower of any partition.", counts->own_lag_max);
 }
 
 static void write_brokers(const struct metadata_image *image, struct buf *to)
@@ -155,7 +155,7 @@ static void write_brokers(const struct metadata_image *image, struct buf *to)
     for (unsigned i = 0; i < count; i++)
         fenced += metadata_broker_at(image, i)->fenced;
     metric_family(to, "penstock_brokers", "gauge",
-                  "Brokers that the cluster knows; fenced: they are down, or not ready to serve.");
+                  "Registered brokers, by state. Fenced brokers are down or not ready to serve.");
     write_by_label(to, "penstock_brokers", "state", "online", count - fenced);
     write_by_label(to, "penstock_brokers", "state", "fenced", fenced);
 }
@@ -175,7 +175,7 @@ void metrics_write_replicas(const struct api_env *api, struct buf *to)
     free(counts.lags);
     metadata_release(image);
     metric_family(to, "penstock_replicated_bytes_total", "counter",
-                  "Batches of records that other brokers have copied from here, or this one from them.");
+                  "Bytes of record batches replicated from this broker (out) and to it (in).");
     write_by_label(to, "penstock_replicated_bytes_total", "direction", "out",
                    (int64_t)copy_limits_copied_bytes(api->copy_limits, THROTTLED_AS_LEADER));
     write_by_label(to, "penstock_replicated_bytes_total", "direction", "in",

@@ -136,7 +136,7 @@ void answer_connections(struct http_call *call)
         !api_number(call, "limit", API_LIMIT, 1, API_LIMIT_MAX, &page.left))
         return;
     if (after.length > 0 && !read_place(after, &page.after)) {
-        http_problem(call, 400, NULL, "after", "after: expected what the page before had as \"next\"");
+        http_problem(call, 400, NULL, "after", "after: expected the \"next\" value of the previous page");
         return;
     }
     json_open(&call->answer, NULL, '{');
@@ -188,5 +188,5 @@ void answer_close_connection(struct http_call *call)
             return;
         }
     }
-    http_problem(call, 404, NULL, NULL, "there is no such connection, or it has ended");
+    http_problem(call, 404, NULL, NULL, "the connection does not exist, or is already closed");
 }

@@ -59,12 +59,12 @@ static bool read_reset_partitions(struct http_call *call, struct json_reader *re
         return true;
     topic->partitions = arena_array(call->arena, TOPIC_PARTITIONS_MAX, sizeof *topic->partitions);
     if (topic->partitions == NULL || !json_enter(reader, '['))
-        return json_fail(reader, "a topic's partitions are a list, or null: all of them");
+        return json_fail(reader, "a topic's partitions must be a list, or null for all");
     while (json_more(reader, ']')) {
         if (topic->partition_count == TOPIC_PARTITIONS_MAX)
             return json_fail(reader, "there are too many partitions");
         if (!json_number(reader, &partition) || partition < 0 || partition > INT32_MAX)
-            return json_fail(reader, "a partition is a number");
+            return json_fail(reader, "a partition must be a non-negative integer");
         topic->partitions[topic->partition_count++] = (int32_t)partition;
     }
     return reader->problem == NULL;
@@ -219,7 +219,8 @@ static bool choose_places(struct http_call *call, struct reset *reset, const str
     }
     if (reset->count > 0)
         return true;
-    http_problem(call, 422, NULL, "topics", "the group has no offsets there; name topics that exist");
+    http_problem(call, 422, NULL, "topics",
+                 "there are no offsets to reset; list existing topics in \"topics\"");
     return false;
 }
 
@@ -345,7 +346,7 @@ static bool is_without_members(struct http_call *call, const struct group_view *
     if (view->member_count == 0)
         return true;
     http_problem(call, 409, "NON_EMPTY_GROUP", NULL,
-                 "the group has %d members, stop them first: %.*s on %.*s%s", view->member_count,
+                 "the group has %d members; stop them first: %.*s on %.*s%s", view->member_count,
                  STR_FORMAT(view->members[0].client_id), STR_FORMAT(view->members[0].host),
                  view->member_count > 1 ? " and others" : "");
     return false;
@@ -400,7 +401,7 @@ void answer_reset_offsets(struct http_call *call)
         return;
     if (reset.execute && !str_equal(reset.digest, digest_of(call, &reset))) {
         http_problem(call, 409, NULL, "digest",
-                     "offsets have moved since the plan was made; look at the new one");
+                     "the committed offsets have changed since the plan was made; request a new plan");
         return;
     }
     if (reset.execute && !commit_targets(call, &reset))
@@ -420,7 +421,7 @@ void answer_delete_offsets(struct http_call *call)
     int16_t error;
 
     message_init(&offset_delete_request_topic_schema, &topic);
-    if (!api_body_text(call, "topic", "\"topic\" says whose offsets to forget", &topic.name) ||
+    if (!api_body_text(call, "topic", "\"topic\" must name the topic whose offsets to delete", &topic.name) ||
         !group_places_list(call, &call->values[0], 1, &places))
         return;
     topic.partitions = arena_array(call->arena, (size_t)places.count, sizeof topic.partitions[0]);

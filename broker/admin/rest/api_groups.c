@@ -165,7 +165,7 @@ void answer_groups(struct http_call *call)
     struct api_list list;
 
     if (sort.length > 0 && !by_lag && !str_equal_text(sort, "name")) {
-        http_problem(call, 400, NULL, "sort", "name or -lag");
+        http_problem(call, 400, NULL, "sort", "sort: expected name or -lag");
         return;
     }
     if (api_list_begin(call, by_lag, &list) && list_groups(call, &response) &&
@@ -264,7 +264,7 @@ void answer_delete_group(struct http_call *call)
     if (!ask_or_fail(call, API_DELETE_GROUPS, 2, &request, &response))
         return;
     if (response.results_count != 1)
-        http_problem(call, 500, NULL, NULL, "the broker did not answer for the group");
+        http_problem(call, 500, NULL, NULL, "the broker's response has no result for the group");
     else if (response.results[0].error_code != KAFKA_NONE)
         http_kafka_problem(call, response.results[0].error_code, str_null(), NULL);
     else

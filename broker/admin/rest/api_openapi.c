@@ -14,5 +14,5 @@ void answer_openapi(struct http_call *call)
             return;
         }
     }
-    http_problem(call, 404, NULL, NULL, "this daemon was built without it");
+    http_problem(call, 404, NULL, NULL, "this broker was built without openapi.json");
 }

@@ -148,7 +148,7 @@ static bool read_wanted_count(struct http_call *call, int64_t *ret)
             api_body_unknown(&reader);
     }
     if (reader.problem == NULL && (*ret < 0 || *ret > INT32_MAX))
-        json_fail(&reader, "\"count\" is how many partitions there are to be");
+        json_fail(&reader, "\"count\" must be the new total number of partitions");
     return api_body_end(call, &reader);
 }
 
@@ -179,7 +179,8 @@ void answer_more_partitions(struct http_call *call)
     if (!ask_or_fail(call, API_CREATE_PARTITIONS, 3, &request, &response))
         return;
     if (response.results_count != 1) {
-        http_problem(call, 500, NULL, NULL, "the broker answered for %d topics", response.results_count);
+        http_problem(call, 500, NULL, NULL, "the broker's response has %d topics instead of one",
+                     response.results_count);
     } else if (response.results[0].error_code != KAFKA_NONE) {
         http_kafka_problem(call, response.results[0].error_code, response.results[0].error_message, "count");
     } else {
@@ -205,7 +206,7 @@ void answer_move_partition(struct http_call *call)
     if (!api_segment_number(call, 1, INT32_MAX, &index))
         return;
     message_init(&alter_replica_log_dirs_request_alter_replica_log_dir_schema, &dir);
-    if (!api_body_text(call, "dir", "\"dir\" is the log directory that it is to be in", &dir.path))
+    if (!api_body_text(call, "dir", "\"dir\" must name the target log directory", &dir.path))
         return;
     partition = (int32_t)index;
     message_init(&alter_replica_log_dirs_request_alter_replica_log_dir_topic_schema, &topic);
@@ -220,7 +221,7 @@ void answer_move_partition(struct http_call *call)
     if (!ask_or_fail(call, API_ALTER_REPLICA_LOG_DIRS, 2, &request, &response))
         return;
     if (response.results_count != 1 || response.results[0].partitions_count != 1)
-        http_problem(call, 500, NULL, NULL, "the broker did not answer for the partition");
+        http_problem(call, 500, NULL, NULL, "the broker's response has no result for the partition");
     else if (response.results[0].partitions[0].error_code != KAFKA_NONE)
         http_kafka_problem(call, response.results[0].partitions[0].error_code, str_null(), "dir");
     else

@@ -48,7 +48,7 @@ static bool read_bytes(struct json_reader *reader, struct str *ret)
             api_body_unknown(reader);
     }
     if (reader->problem == NULL && str_is_null(*ret))
-        return json_fail(reader, "bytes are null, {\"text\": ...} or {\"base64\": ...}");
+        return json_fail(reader, "a key or value must be null, {\"text\": ...} or {\"base64\": ...}");
     return reader->problem == NULL;
 }
 
@@ -116,7 +116,7 @@ static bool read_new_record(struct http_call *call, struct new_record *ret)
             api_body_unknown(&reader);
     }
     if (reader.problem == NULL && (ret->partition < -1 || ret->partition > INT32_MAX))
-        json_fail(&reader, "\"partition\" is the number of one, or null");
+        json_fail(&reader, "\"partition\" must be a partition number or null");
     return api_body_end(call, &reader);
 }
 
@@ -183,7 +183,7 @@ static void put_place(struct http_call *call, const struct produce_response *res
     const struct produce_response_partition_produce_response *part;
 
     if (response->responses_count != 1 || response->responses[0].partition_responses_count != 1) {
-        http_problem(call, 500, NULL, NULL, "the broker did not answer for the record");
+        http_problem(call, 500, NULL, NULL, "the broker's response has no result for the record");
         return;
     }
     part = &response->responses[0].partition_responses[0];
@@ -261,7 +261,7 @@ static bool read_places_before(struct json_reader *reader, struct delete_records
         if (topic->partitions_count == PARTITIONS_MAX)
             return json_fail(reader, "there are too many partitions");
         if (!str_parse_i64(name, &partition) || partition < 0 || partition > INT32_MAX)
-            return json_fail(reader, "\"before\" has numbers of partitions as names");
+            return json_fail(reader, "the keys of \"before\" must be partition numbers");
         part->partition_index = (int32_t)partition;
         if (!json_number(reader, &part->offset))
             return false;
@@ -283,9 +283,8 @@ static bool read_deletion(struct http_call *call, struct delete_records_request_
             api_body_unknown(&reader);
     }
     if (reader.problem == NULL && ret->partitions_count == 0)
-        json_fail(
-            &reader,
-            "\"before\" says what to delete: {\"0\": 100}, the records of partition 0 below offset 100");
+        json_fail(&reader,
+                  "\"before\" is required: {\"0\": 100} deletes the records of partition 0 below offset 100");
     return api_body_end(call, &reader);
 }
 
@@ -349,5 +348,5 @@ void answer_delete_records(struct http_call *call)
     if (response.topics_count == 1)
         put_starts(call, &response);
     else
-        http_problem(call, 500, NULL, NULL, "the broker did not answer for the topic");
+        http_problem(call, 500, NULL, NULL, "the broker's response has no result for the topic");
 }

@@ -61,7 +61,7 @@ static void explain_missing_record(struct http_call *call, const struct record_s
         return;
     }
     if (offset < offsets.start)
-        reason = "the record is deleted: the partition begins later";
+        reason = "the record was deleted: its offset is below the log start offset";
     else if (offset >= offsets.high_watermark)
         reason = "there is no record at this offset yet";
     else if (!scan->reads_uncommitted && offset >= offsets.last_stable)
@@ -92,7 +92,7 @@ static void with_record(struct http_call *call, record_fn fn)
     }
     if (registry_find(call->admin->api->registry, call->values[0], (int32_t)index, &partition) != PST_OK) {
         http_problem(call, 404, "UNKNOWN_TOPIC_OR_PARTITION", NULL,
-                     "this broker has no replica of such a partition");
+                     "the partition does not exist, or has no replica on this broker");
         return;
     }
     record_scan_begin(&scan, partition, offset, offset + 1);
@@ -152,7 +152,7 @@ void answer_record(struct http_call *call)
 static void put_part(struct http_call *call, struct str bytes, const char *name)
 {
     if (!OPTION_NOW(call->options, http_records)) {
-        http_problem(call, 403, NULL, NULL, "penstock.http.records=false hides what records hold");
+        http_problem(call, 403, NULL, NULL, "penstock.http.records=false hides the contents of records");
         return;
     }
     if (str_is_null(bytes)) {
@@ -189,7 +189,7 @@ static void answer_with_header(struct http_call *call, const struct record_view 
             return;
         }
     }
-    http_problem(call, 404, NULL, NULL, "the record has fewer headers");
+    http_problem(call, 404, NULL, NULL, "the record has no header with this index");
 }
 
 void answer_record_key(struct http_call *call)

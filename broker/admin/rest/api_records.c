@@ -65,7 +65,7 @@ static bool add_sources(struct search *search, const struct metadata_topic *topi
     }
     if (search->source_count > 0)
         return true;
-    http_problem(call, 404, NULL, "partition", "no such partition can be read on this broker");
+    http_problem(call, 404, NULL, "partition", "none of the requested partitions can be read on this broker");
     return false;
 }
 
@@ -207,17 +207,19 @@ static bool read_places(struct search *search)
         from = bookmarks_find(search->call->admin->bookmarks, search->topic, &id, search->call->arena);
         if (str_is_null(from)) {
             http_problem(search->call, 410, NULL, "from",
-                         "where this search has paused is no longer known: begin it again");
+                         "the resume position of this search has expired; start the search again");
             return false;
         }
     }
     if (!place_sources(search, from)) {
         http_problem(search->call, 400, NULL, "from",
-                     "newest, oldest, end, an offset, t and a time in ms, or what an answer gave as resume");
+                     "from: expected newest, oldest, end, an offset, t followed by a time in ms, or the "
+                     "\"resume\" value of an earlier response");
         return false;
     }
     if (!read_until(search, http_query_find(query, "until"))) {
-        http_problem(search->call, 400, NULL, "until", "an offset, or t and a time in ms");
+        http_problem(search->call, 400, NULL, "until",
+                     "until: expected an offset, or t followed by a time in ms");
         return false;
     }
     for (int32_t i = 0; i < search->source_count; i++)

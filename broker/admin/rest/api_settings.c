@@ -66,7 +66,8 @@ static bool fetch_settings(struct http_call *call, struct owner owner, struct de
     if (!ask_or_fail(call, API_DESCRIBE_CONFIGS, 4, &request, ret))
         return false;
     if (ret->results_count != 1) {
-        http_problem(call, 500, NULL, NULL, "the broker answered for %d resources", ret->results_count);
+        http_problem(call, 500, NULL, NULL, "the broker's response has %d resources instead of one",
+                     ret->results_count);
         return false;
     }
     if (ret->results[0].error_code != KAFKA_NONE) {
@@ -218,7 +219,7 @@ static void read_set_member(struct json_reader *reader, struct wanted_changes *t
 
         if (one != NULL && json_name(reader, &one->name) && json_text(reader, &one->value) &&
             str_is_null(one->value))
-            json_fail(reader, "null is no value: \"reset\" brings a setting back to its default");
+            json_fail(reader, "a value must not be null; use \"reset\" to restore a setting's default");
     }
 }
 
@@ -250,7 +251,7 @@ static bool read_wanted_changes(struct http_call *call, struct wanted_changes *r
             api_body_unknown(&reader);
     }
     if (reader.problem == NULL && ret->count == 0)
-        json_fail(&reader, "it needs \"set\" or \"reset\" with a setting");
+        json_fail(&reader, "\"set\" or \"reset\" must contain at least one setting");
     return api_body_end(call, &reader);
 }
 

@@ -228,7 +228,7 @@ static bool read_topic_to_make(struct http_call *call, struct create_topics_requ
             api_body_unknown(&reader);
     }
     if (reader.problem == NULL && str_is_null(ret->name))
-        json_fail(&reader, "it needs a name");
+        json_fail(&reader, "\"name\" is required");
     if (!api_body_end(call, &reader))
         return false;
     /* the broker rejects 0 */
@@ -295,7 +295,8 @@ void answer_create_topic(struct http_call *call)
     if (!ask_or_fail(call, API_CREATE_TOPICS, 7, &request, &response))
         return;
     if (response.topics_count != 1) {
-        http_problem(call, 500, NULL, NULL, "the broker answered for %d topics", response.topics_count);
+        http_problem(call, 500, NULL, NULL, "the broker's response has %d topics instead of one",
+                     response.topics_count);
         return;
     }
     if (response.topics[0].error_code != KAFKA_NONE) {
@@ -332,7 +333,8 @@ void answer_delete_topic(struct http_call *call)
     if (!ask_or_fail(call, API_DELETE_TOPICS, 5, &request, &response))
         return;
     if (response.responses_count != 1) {
-        http_problem(call, 500, NULL, NULL, "the broker answered for %d topics", response.responses_count);
+        http_problem(call, 500, NULL, NULL, "the broker's response has %d topics instead of one",
+                     response.responses_count);
     } else if (response.responses[0].error_code != KAFKA_NONE) {
         http_kafka_problem(call, response.responses[0].error_code, response.responses[0].error_message, NULL);
     } else {

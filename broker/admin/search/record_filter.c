@@ -59,7 +59,7 @@ enum pst_status record_filter_read(const struct http_query *query, struct record
     if (str_is_null(match) || str_equal_text(match, "text"))
         return PST_OK;
     if (!str_equal_text(match, "regex")) {
-        snprintf(reason, FILTER_REASON_BYTES, "match: text or regex");
+        snprintf(reason, FILTER_REASON_BYTES, "match: expected text or regex");
         return PST_INVALID;
     }
     status = make_regex(ret->key, &ret->key_regex, reason);

@@ -115,7 +115,7 @@ void metrics_write_health(const struct api_env *api, struct series *series, stru
     struct health_report report = health_checks_run(api, series);
 
     metric_family(to, "penstock_health_problems", "gauge",
-                  "Directories, partitions or brokers that fail a health check, as on the overview.");
+                  "Log directories, partitions or brokers that fail this health check.");
     for (enum health_check check = 0; check < CHECK_COUNT; check++) {
         if (check == CHECK_CONTROLLER_DOWN) /* a broker cannot tell, so 0 would be a guess */
             continue;

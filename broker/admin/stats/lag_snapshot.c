@@ -137,7 +137,7 @@ struct group_look *group_look_new(const struct api_env *api)
     for (struct seen_group *group = look->first; group != NULL && !look->failed; group = group->next)
         look->failed = !add_assigned_topics(look, group);
     if (look->failed) {
-        LOG_WARN("http.metrics.groups", "reason=\"no memory for all groups\"");
+        LOG_WARN("http.metrics.groups", "reason=\"not enough memory for a snapshot of all groups\"");
         group_look_free(look);
         return NULL;
     }

@@ -1,4 +1,4 @@
-"""openapi.json against the daemon: each path and method is there, and every answer is as described, whatever one asks."""
+"""Checks openapi.json against the broker: every path and method exists, and every response matches, whatever the request."""
 import random
 from penstock import ROOT
 from http_api import *
@@ -19,7 +19,7 @@ class Description:
         return part
 
     def check(self, value, schema, where="answer"):
-        """Stricter than JSON Schema: a member that is not described is a mistake."""
+        """Stricter than JSON Schema: a field that is not described is an error."""
         schema = self.resolve(schema)
         if "enum" in schema:
             assert value in schema["enum"], (where, value)
@@ -59,12 +59,12 @@ class Description:
                 self.check(line, next(iter(content.values()))["schema"], what)
 
 
-NOWHERE = {"title": "Not Found", "status": 404, "detail": "there is nothing at this path"}
+NOWHERE = {"title": "Not Found", "status": 404, "detail": "path not found"}
 TEXTS = ["t", "none", "", "a/b", "../..", "%", "\0", "é日本", "\"<script>", "__consumer_offsets", "x" * 300, "null", "-1", "-bytes"]
 
 
 def any_value(random, schema, description, depth=0):
-    """Often what the schema wants, sometimes anything else."""
+    """Returns a random value that often matches the schema and sometimes does not."""
     schema = description.resolve(schema)
     if random.random() < 0.1 or depth > 4:
         return random.choice([None, True, -1, 2**70, 1.5, [], {}, [[{}]], *TEXTS])
@@ -101,7 +101,7 @@ def the_description_holds_whatever_one_asks():
             if method == "GET" or turn % 4 == 0:
                 query, where = [], path
                 for parameter in parameters:
-                    if parameter["name"] == "follow":  # such an answer has no end
+                    if parameter["name"] == "follow":  # that response would not end
                         continue
                     value = any_value(chance, parameter["schema"], description)
                     if parameter["in"] == "path":
