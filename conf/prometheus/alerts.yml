@@ -1,4 +1,4 @@
-# severity "page": somebody has to look now; "ticket": today.
+# severity "page" needs attention now; severity "ticket" needs it today.
 groups:
   - name: penstock
     rules:
@@ -7,21 +7,21 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          action: Look at the daemon's log and at /health/ready, which says how far a recovery is.
+          summary: "{{ $labels.instance }} does not respond to scrapes"
+          action: Check the broker's log, and /health/ready, which shows the progress of a recovery.
       - alert: PenstockRestarts
         expr: changes(process_start_time_seconds{job="penstock"}[15m]) > 2
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} has started {{ $value }} times in 15 minutes"
-          action: The end of the log before each start says why it stopped; the kernel's log whether memory was out.
+          action: The last log lines before each start say why the broker stopped. Check the kernel's log for out-of-memory kills.
 
       - alert: PenstockLogDirFailed
         expr: penstock_log_dir_online == 0
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.dir }} on {{ $labels.instance }} has failed"
-          action: Its partitions are offline. Repair or replace the disk, then restart the daemon.
+          action: Its partitions are offline. Repair or replace the disk, then restart the broker.
       - alert: PenstockDamagedRecords
         expr: penstock_health_problems{check="damaged"} > 0
         for: 5m
@@ -52,7 +52,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Syncing {{ $labels.dir }} on {{ $labels.instance }} takes {{ $value | humanizeDuration }}"
-          action: The disk is busy or failing. Look for others that write to it.
+          action: The disk is busy or failing. Check for other processes that write to it.
       - alert: PenstockSlowProduce
         expr: >-
           histogram_quantile(0.99, sum by (instance, le) (rate(penstock_request_seconds_bucket{api="Produce"}[5m]))) > 0.5
@@ -60,7 +60,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Producers wait {{ $value | humanizeDuration }} for {{ $labels.instance }}"
-          action: Compare with the time of flushes and with busy loops.
+          action: Compare with the flush latency and the event loop utilization.
       - alert: PenstockRequestErrors
         expr: >-
           sum by (instance, api) (rate(penstock_request_errors_total{class="broker"}[5m]))
@@ -68,21 +68,21 @@ groups:
         for: 10m
         labels: {severity: page}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the {{ $labels.api }} requests to {{ $labels.instance }} fail, and not by the fault of clients"
-          action: The label error of penstock_request_errors_total names what they are told; the daemon's log says why.
+          summary: "{{ $value | humanizePercentage }} of the {{ $labels.api }} requests to {{ $labels.instance }} fail with broker errors"
+          action: The error label of penstock_request_errors_total names the error, and the broker's log says why.
       - alert: PenstockLoopBusy
         expr: rate(penstock_loop_busy_seconds_total[5m]) > 0.9
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "Event loop {{ $labels.loop }} of {{ $labels.instance }} has no time left"
-          action: Raise num.network.threads if there are idle processors.
+          summary: "Event loop {{ $labels.loop }} of {{ $labels.instance }} is saturated"
+          action: Raise num.network.threads if there are idle CPUs.
       - alert: PenstockFilesNearLimit
         expr: process_open_fds{job="penstock"} / process_max_fds{job="penstock"} > 0.8
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its open files"
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptor limit"
           action: Raise LimitNOFILE of the service.
 
       - alert: PenstockCompactionFailed
@@ -90,8 +90,8 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value }} partitions on {{ $labels.instance }} cannot be compacted, and grow"
-          action: Look for log.uncleanable in the daemon's log, which names partition and reason.
+          summary: "{{ $value }} partitions on {{ $labels.instance }} cannot be compacted and keep growing"
+          action: Look for log.uncleanable in the broker's log, which names the partition and the reason.
 
       - alert: PenstockCompactionBehind
         expr: penstock_compaction_oldest_dirty_seconds > 21600
@@ -105,7 +105,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "A transaction on {{ $labels.instance }} has been open for {{ $value | humanizeDuration }}"
-          action: Consumers with isolation.level=read_committed wait for its end. kafka-transactions.sh list names it.
+          action: Consumers with isolation.level=read_committed are blocked until it ends. Find it with kafka-transactions.sh list.
 
       - alert: PenstockGroupBehind
         expr: >-
@@ -115,7 +115,7 @@ groups:
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.group }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}, and falls further back"
+          summary: "{{ $labels.group }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}, and its lag is growing"
           action: Its consumers are too slow or too few.
       # No commit in the topic while records wait or arrive, or one partition whose oldest unread record stays the same.
       - alert: PenstockGroupStalled
@@ -130,7 +130,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.group }} has members but makes no progress in a partition of {{ $labels.topic }}"
-          action: A record may make its consumers fail again and again; their logs say which.
+          action: A record may make its consumers fail repeatedly; check their logs.
       - alert: PenstockGroupNoCommits
         expr: penstock_group_uncommitted_records > 0
         for: 30m
@@ -146,13 +146,13 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.group }} has {{ $value }} records to read in {{ $labels.topic }}, and no members"
-          action: Start its consumers, or delete the group if nobody needs it.
+          action: Start its consumers, or delete the group if it is no longer needed.
       - alert: PenstockRebalanceStorm
         expr: increase(penstock_group_rebalances_total[15m]) > 10
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.group }} has shared out its partitions {{ $value | humanize }} times in 15 minutes"
-          action: Members come and go. Look for restarts, and for max.poll.interval.ms in their logs.
+          summary: "{{ $labels.group }} has rebalanced {{ $value | humanize }} times in 15 minutes"
+          action: Members keep joining and leaving. Check their logs for restarts and for max.poll.interval.ms.
 
       - alert: PenstockNoLeader
         expr: max(penstock_leaderless_partitions) > 0
@@ -160,27 +160,27 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $value }} partitions of the cluster have no leader"
-          action: Start the brokers that have them; `penstock cluster status` names both.
+          action: Start the brokers that hold their replicas; `penstock cluster status` lists the partitions and the brokers.
       - alert: PenstockNotEnoughReplicas
         expr: penstock_under_min_isr_partitions > 0
         for: 1m
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} refuses acks=all in {{ $value }} partitions"
-          action: Replicas are missing that min.insync.replicas asks for. Start their brokers.
+          action: The ISR is smaller than min.insync.replicas. Start the brokers of the missing replicas.
       - alert: PenstockUnderReplicated
         expr: penstock_under_replicated_partitions > 0
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value }} partitions that {{ $labels.instance }} leads lack a replica"
-          action: A broker is down, or cannot follow; the log of the follower says why.
+          summary: "{{ $value }} partitions that {{ $labels.instance }} leads are under-replicated"
+          action: A follower is down or cannot keep up; its log says why.
       - alert: PenstockNoController
         expr: penstock_controller_silence_seconds > 30
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} hears from no active controller"
+          summary: "{{ $labels.instance }} cannot reach an active controller"
           action: No broker can fail over until a majority of the controllers runs and is reachable. The broker's log (metadata.no_controller) says why.
       - alert: PenstockMetadataStale
         expr: penstock_metadata_lag_records > 100
@@ -195,7 +195,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} brokers of the cluster are down"
-          action: Start them; `penstock cluster status` names them. One that is gone for good has to be unregistered.
+          action: Start them; `penstock cluster status` lists them. Unregister a broker that was removed permanently.
       - alert: PenstockReplicasComeAndGo
         expr: >-
           increase(penstock_isr_shrinks_total[10m]) > 0
@@ -203,14 +203,14 @@ groups:
         for: 30m
         labels: {severity: ticket}
         annotations:
-          summary: "Replicas of partitions that {{ $labels.instance }} leads fall behind and catch up, again and again"
-          action: A follower is too slow for what is written, or loses its connection. Look at its disk, its processor and its log.
+          summary: "The ISR of partitions that {{ $labels.instance }} leads keeps shrinking and expanding"
+          action: A follower cannot keep up with the writes, or loses its connection. Check its disk, its CPU and its log.
       - alert: PenstockReplicaChangesRefused
         expr: increase(penstock_isr_failed_updates_total[10m]) > 0
         for: 30m
         labels: {severity: ticket}
         annotations:
-          summary: "Controllers refuse what {{ $labels.instance }} says of replicas in sync"
+          summary: "The controller rejects the ISR changes of {{ $labels.instance }}"
           action: The logs of the active controller and of this broker say why.
       - alert: PenstockCertificateExpiring
         expr: penstock_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
@@ -225,4 +225,4 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "A CRL of {{ $labels.instance }} for {{ $labels.listener }} expires within 6 hours"
-          action: Put a new CRL into ssl.crl.location. With an expired one the broker refuses every certificate of that CA.
+          action: Put a new CRL into ssl.crl.location. With an expired CRL the broker refuses every certificate of that CA.

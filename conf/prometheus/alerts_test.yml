@@ -42,20 +42,20 @@ tests:
           - exp_labels: {severity: page, instance: a, group: stuck, topic: t}
             exp_annotations:
               summary: stuck has members but makes no progress in a partition of t
-              action: A record may make its consumers fail again and again; their logs say which.
+              action: A record may make its consumers fail repeatedly; check their logs.
       - alertname: PenstockGroupStopped
         eval_time: 30m
         exp_alerts:
           - exp_labels: {severity: ticket, instance: a, group: left, topic: t}
             exp_annotations:
               summary: left has 35 records to read in t, and no members
-              action: Start its consumers, or delete the group if nobody needs it.
+              action: Start its consumers, or delete the group if it is no longer needed.
       - alertname: PenstockGroupBehind
         eval_time: 30m
         exp_alerts:
           - exp_labels: {severity: ticket, instance: a, group: slow, topic: t}
             exp_annotations:
-              summary: slow is 21m 40s behind in t, and falls further back
+              summary: slow is 21m 40s behind in t, and its lag is growing
               action: Its consumers are too slow or too few.
 
   - interval: 1m
@@ -86,11 +86,11 @@ tests:
           - exp_labels: {severity: page, instance: a, group: failing, topic: t}
             exp_annotations:
               summary: failing has members but makes no progress in a partition of t
-              action: A record may make its consumers fail again and again; their logs say which.
+              action: A record may make its consumers fail repeatedly; check their logs.
           - exp_labels: {severity: page, instance: a, group: partly, topic: t}
             exp_annotations:
               summary: partly has members but makes no progress in a partition of t
-              action: A record may make its consumers fail again and again; their logs say which.
+              action: A record may make its consumers fail repeatedly; check their logs.
 
   - interval: 1m
     input_series:
@@ -108,15 +108,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: penstock, instance: a}
             exp_annotations:
-              summary: a does not answer
-              action: Look at the daemon's log and at /health/ready, which says how far a recovery is.
+              summary: a does not respond to scrapes
+              action: Check the broker's log, and /health/ready, which shows the progress of a recovery.
       - alertname: PenstockLogDirFailed
         eval_time: 2m
         exp_alerts:
           - exp_labels: {severity: page, instance: a, dir: /one}
             exp_annotations:
               summary: /one on a has failed
-              action: Its partitions are offline. Repair or replace the disk, then restart the daemon.
+              action: Its partitions are offline. Repair or replace the disk, then restart the broker.
 
   - interval: 1m
     input_series:
@@ -134,8 +134,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, instance: a, api: Produce}
             exp_annotations:
-              summary: 2% of the Produce requests to a fail, and not by the fault of clients
-              action: The label error of penstock_request_errors_total names what they are told; the daemon's log says why.
+              summary: 2% of the Produce requests to a fail with broker errors
+              action: The error label of penstock_request_errors_total names the error, and the broker's log says why.
 
   - interval: 1m
     input_series:
@@ -156,7 +156,7 @@ tests:
           - exp_labels: {severity: ticket}
             exp_annotations:
               summary: 1 brokers of the cluster are down
-              action: Start them; `penstock cluster status` names them. One that is gone for good has to be unregistered.
+              action: Start them; `penstock cluster status` lists them. Unregister a broker that was removed permanently.
       - alertname: PenstockUnderReplicated
         eval_time: 5m
       - alertname: PenstockUnderReplicated
@@ -164,11 +164,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, instance: a}
             exp_annotations:
-              summary: 4 partitions that a leads lack a replica
-              action: A broker is down, or cannot follow; the log of the follower says why.
+              summary: 4 partitions that a leads are under-replicated
+              action: A follower is down or cannot keep up; its log says why.
 
   - interval: 1m
-    input_series: # one has lost its replicas once, the other does so all the time
+    input_series: # one broker's ISR has shrunk once; the other's does so repeatedly
       - series: 'penstock_isr_shrinks_total{instance="once"}'
         values: 0x10 500x50
       - series: 'penstock_isr_expands_total{instance="once"}'
@@ -185,14 +185,14 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, instance: again}
             exp_annotations:
-              summary: Replicas of partitions that again leads fall behind and catch up, again and again
-              action: A follower is too slow for what is written, or loses its connection. Look at its disk, its processor and its log.
+              summary: The ISR of partitions that again leads keeps shrinking and expanding
+              action: A follower cannot keep up with the writes, or loses its connection. Check its disk, its CPU and its log.
       - alertname: PenstockReplicaChangesRefused
         eval_time: 50m
         exp_alerts:
           - exp_labels: {severity: ticket, instance: again}
             exp_annotations:
-              summary: Controllers refuse what again says of replicas in sync
+              summary: The controller rejects the ISR changes of again
               action: The logs of the active controller and of this broker say why.
 
   - interval: 1m
@@ -211,7 +211,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, instance: lost}
             exp_annotations:
-              summary: lost hears from no active controller
+              summary: lost cannot reach an active controller
               action: No broker can fail over until a majority of the controllers runs and is reachable. The broker's log (metadata.no_controller) says why.
       - alertname: PenstockMetadataStale
         eval_time: 10m
@@ -245,4 +245,4 @@ tests:
           - exp_labels: {severity: page, instance: soon, listener: SSL}
             exp_annotations:
               summary: A CRL of soon for SSL expires within 6 hours
-              action: Put a new CRL into ssl.crl.location. With an expired one the broker refuses every certificate of that CA.
+              action: Put a new CRL into ssl.crl.location. With an expired CRL the broker refuses every certificate of that CA.

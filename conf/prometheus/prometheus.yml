@@ -1,6 +1,6 @@
-# Penstock's metrics for Prometheus.  Put your daemons in the place of 127.0.0.1:9644.
+# Scrapes Penstock's metrics.  Replace 127.0.0.1:9644 with your brokers.
 #
-# If Kafka clients log in, Prometheus must log in too, as a user with DESCRIBE on the cluster.  Add this to both jobs
+# If Kafka clients authenticate, Prometheus must too, as a user with DESCRIBE on the cluster.  Add this to both jobs
 # (broker/docs/http-access.md has the commands that create the user):
 #
 #   scheme: https
@@ -16,13 +16,13 @@ scrape_configs:
     static_configs:
       - targets: ["127.0.0.1:9644"]
 
-  # offsets of groups by partition: only rules.yml needs them
+  # group offsets by partition, which only rules.yml needs
   - job_name: penstock-partitions
     metrics_path: /metrics/partitions
     scrape_interval: 1m
     static_configs:
       - targets: ["127.0.0.1:9644"]
-    metric_relabel_configs: # the others come with the first job
+    metric_relabel_configs: # keeps only the group metrics
       - source_labels: [__name__]
         regex: penstock_group_.*
         action: keep

@@ -1,4 +1,4 @@
-# The names of kafka_exporter, so that dashboards and alerts made for it work.
+# Records Penstock's metrics under kafka_exporter's names, so that its dashboards and alerts work.
 groups:
   - name: kafka_exporter
     rules:
