@@ -1,10 +1,10 @@
-// One browser for all tests; each gets a page of its own, in which nothing may be complained about.
+// One browser for all tests. Each test gets its own page, and fails if that page reports an error.
 import { createRequire } from 'node:module';
 import { strict as assert } from 'node:assert';
 import { accessSync, constants, readFileSync } from 'node:fs';
 import { delimiter, join, resolve } from 'node:path';
 
-// make check-browser installs them there
+// make check-browser installs the modules there
 const require = createRequire(resolve(process.env.PENSTOCK_BROWSER_MODULES ?? 'build/browser', 'package.json'));
 const { chromium } = require('playwright-core');
 const axe = readFileSync(require.resolve('axe-core/axe.min.js'), 'utf8');
@@ -25,7 +25,7 @@ function findChromium() {
         accessSync(join(folder, name), constants.X_OK);
         return join(folder, name);
       } catch {
-        // another one
+        // try the next one
       }
     }
   }

@@ -1,4 +1,4 @@
-// What people do with the console, once each, in a real browser with a real daemon.
+// Tests each task of the console once, in a real browser with a real broker.
 import { strict as assert } from 'node:assert';
 import { readFileSync, readdirSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -28,12 +28,12 @@ test('find a topic', () =>
   inPage('topics', async (page) => {
     await row(page, 'payments').waitFor();
     await page.keyboard.press('/');
-    await page.keyboard.type('ORDERS', { delay: 100 }); // slower than the page looks
+    await page.keyboard.type('ORDERS', { delay: 100 }); // slower than the filter's debounce
     await page.getByText('1 topic').waitFor();
     assert.match(await row(page, 'orders').innerText(), /≈ 8/);
     await button(page, 'Size').click();
     await page.locator('th[aria-sort=descending]').waitFor();
-    await page.waitForURL(/find=ORDERS/); // a view is an address
+    await page.waitForURL(/find=ORDERS/); // every view has a URL
   }));
 
 test('look at the newest records of a topic', () =>
@@ -66,7 +66,7 @@ test('follow a topic', () =>
     produce('first\n');
     await page.getByRole('link', { name: 'Follow' }).click();
     await page.getByText('waiting for more').waitFor();
-    produce('second\nthird\n'); // at once: these are both new and among the last
+    produce('second\nthird\n'); // at once, so that these records are both new and in the tail
     await page.getByText('3 records, waiting for more').waitFor();
     assert.deepEqual(await page.getByRole('cell', { name: /first|second|third/ }).allInnerTexts(), ['third', 'second', 'first']);
     await button(page, 'Stop').click();
@@ -85,7 +85,7 @@ test('open a record', () =>
     assert.equal(await page.getByRole('region', { name: 'Value as Text' }).innerText(), MARKUP);
     await button(page, 'Previous').click();
     await page.getByRole('heading', { name: 'Partition 0, offset 0' }).waitFor();
-    assert.equal(await button(page, 'Previous').count(), 0); // it is the first
+    assert.equal(await button(page, 'Previous').count(), 0); // this is the first record
   }));
 
 test('see which groups are behind, and where', () =>
@@ -167,7 +167,7 @@ test('a group named ".." can be opened', () =>
     assert.match(await row(page, 'orders').innerText(), /orders\s+0\s+5\s+8\s+3/);
   }));
 
-test('numbers and bytes are not shown as what they are not', () =>
+test('numbers and bytes are shown without distortion', () =>
   inPage('disk', async (page) => {
     const shown = await page.evaluate(async () => {
       const { byteRate, meaning, readFramed } = await import('./console/text.js');
@@ -184,7 +184,7 @@ test('the table of connections fits a laptop', () =>
     assert(await page.getByRole('region', { name: 'Connections' }).evaluate((table) => table.scrollWidth <= table.clientWidth));
   }, { viewport: { width: 1366, height: 768 } }));
 
-test('create a topic, by keyboard alone', () =>
+test('create a topic using only the keyboard', () =>
   inPage('', async (page) => {
     const press = async (...keys) => {
       for (const key of keys) await page.keyboard.press(key);
@@ -204,7 +204,7 @@ test('create a topic, by keyboard alone', () =>
     await page.getByText('This topic has no records yet').waitFor();
   }));
 
-test('a dialogue that is opened again within a frame stays open', () =>
+test('a dialog that is opened again within a frame stays open', () =>
   inPage('topics', async (page) => {
     await button(page, 'Create topic').click();
     for (const way of ['escape', 'button']) {
@@ -222,7 +222,7 @@ test('a dialogue that is opened again within a frame stays open', () =>
     }
   }));
 
-test('a name that is looked for late undoes nothing that was done meanwhile', () =>
+test('a delayed filter does not undo a later navigation', () =>
   inPage('topics', async (page) => {
     await row(page, 'orders').waitFor();
     await page.clock.install({ time: 0 });
@@ -231,14 +231,14 @@ test('a name that is looked for late undoes nothing that was done meanwhile', ()
     await button(page, 'Size').click();
     await page.clock.runFor(1000);
     assert.equal(await page.evaluate(() => location.hash), '#/topics?sort=-bytes&find=o');
-    await page.route('**/groups.js', () => {}); // the next screen is slow to come
+    await page.route('**/groups.js', () => {}); // the next screen's script never arrives
     await page.getByLabel('Search topics').fill('or');
     await page.getByRole('link', { name: 'Groups' }).click();
     await page.clock.runFor(1000);
     assert.equal(await page.evaluate(() => location.hash), '#/groups');
   }));
 
-test('what is typed in the first frame of a search stays', () =>
+test('text typed in the first frame of a search is kept', () =>
   inPage('topics', async (page) => {
     await page.evaluate(() => {
       new MutationObserver((_, observer) => {
@@ -326,9 +326,9 @@ const VIEWS = {
   settings: 'compression.type',
 };
 
-test('every view is without barriers, in light and dark, and fits a telephone', () =>
+test('every view is accessible, in light and dark, and fits a phone', () =>
   inPage('', async (page) => {
-    const client = connect(daemon.port, '127.0.0.1'); // somebody to be listed
+    const client = connect(daemon.port, '127.0.0.1'); // a connection for the list
     for (const [view, text] of Object.entries(VIEWS)) {
       await page.goto(`${daemon.console}?poll=0#/${view}`);
       await page.locator('main').getByText(text, { exact: true }).first().waitFor();
@@ -347,12 +347,12 @@ test('every view is without barriers, in light and dark, and fits a telephone', 
 const answer = (page, path, json, status = 200) =>
   page.route(`**/api/v1/${path}`, (route) => route.fulfill({ status, json, contentType: status < 400 ? 'application/json' : 'application/problem+json' }));
 
-test('the daemon says why something is refused, and old numbers look old', () =>
+test('errors show their reason, and stale numbers are marked', () =>
   inPage('disk', async (page) => {
     await page.getByText('online').waitFor();
     await answer(page, 'dirs', { title: 'Forbidden', status: 403, detail: `alice may not DESCRIBE ${MARKUP}` }, 403);
     await button(page, 'Resume updates').click();
-    await page.evaluate(() => document.dispatchEvent(new Event('visibilitychange'))); // asks again at once
+    await page.evaluate(() => document.dispatchEvent(new Event('visibilitychange'))); // triggers a poll
     await page.getByText(`alice may not DESCRIBE ${MARKUP}`).waitFor();
     await page.getByText('The data below is from').waitFor();
     await page.getByText('online').waitFor();
@@ -361,12 +361,12 @@ test('the daemon says why something is refused, and old numbers look old', () =>
     await page.getByText('The data below is from').waitFor({ state: 'detached' });
   }, { allowed: /403/ }));
 
-test('see what a cluster lacks, and why', () =>
+test('see which replicas a cluster is missing, and why', () =>
   inPage('', async (page) => {
     const link = page.getByRole('link', { name: 'Cluster' });
     await page.getByText('Disk free').waitFor();
-    assert.equal(await link.count(), 0); // this broker is alone
-    // what the first of three brokers said when the third was down; test_api_schema.py holds it against the daemon's description
+    assert.equal(await link.count(), 0); // this broker is standalone
+    // responses of the first of three brokers while the third was down; test_api_schema.py checks them against openapi.json
     const said = JSON.parse(readFileSync('tests/browser/cluster.json', 'utf8'));
     for (const [path, json] of Object.entries(said)) await answer(page, path.endsWith('partitions') ? `${path}*` : path, json);
     await page.reload();
@@ -396,7 +396,7 @@ test('see what a cluster lacks, and why', () =>
     await page.getByText('No controller responds').waitFor();
   }));
 
-test('who has to log in is asked by the browser, and sees what they may', async () => {
+test('the browser prompts for a login, and ACLs limit the view', async () => {
   const guarded = await startDaemon('authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer', 'super.users=User:ANONYMOUS',
     'listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0', 'sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256');
   try {
@@ -469,7 +469,7 @@ test('the console is small, and its frame is there before any script', async () 
   const size = sizes.reduce((a, b) => a + b);
   assert(size > 10_000 && size <= 150_000, `${size} bytes`);
   await inPage('', async (page) => {
-    const asked = new Set(); // the browser may ask for the icon twice
+    const asked = new Set(); // the browser may request the icon twice
     page.on('request', (request) => asked.add(request.url()));
     await page.reload({ waitUntil: 'networkidle' });
     assert(asked.size <= 12, `${asked.size} requests`);
@@ -479,7 +479,7 @@ test('the console is small, and its frame is there before any script', async () 
   }, { allowed: /ERR_FAILED/ });
 });
 
-// a time is no verdict where others may be at work
+// timings are unreliable on a shared machine
 test('the console is quick to appear', { skip: process.env.CI && 'times are not measured in CI' }, async () => {
   const paint = await browser.measurePaint(['', 'health/live']);
   // on a busy machine everything takes longer

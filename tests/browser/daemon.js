@@ -1,4 +1,4 @@
-// Daemons of this build, and what they have in them.
+// Starts brokers of this build, and fills them with test data.
 import { execFileSync, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,7 +8,7 @@ import { createInterface } from 'node:readline';
 const BUILD = process.env.PENSTOCK_BUILD ?? 'build/release';
 
 export const MARKUP = '<img src=x onerror=alert(1)>';
-export const LARGE = '12345678901234567890'; // not a number JavaScript has
+export const LARGE = '12345678901234567890'; // too large for a JavaScript number
 
 const RECORDS = [
   { key: 'customer-1', payload: `{"id":${LARGE},"price":1.10,"needle":true}`, headers: ['trace', 'abc', MARKUP, null] },

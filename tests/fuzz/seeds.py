@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""First inputs for fuzzing, made from what Apache Kafka wrote (tests/vectors): seeds.py DIRECTORY
+"""Generates seed inputs for fuzzing from data that Apache Kafka wrote (tests/vectors): seeds.py DIRECTORY
 
-Writes DIRECTORY/<target>/<name>.  What fuzzing makes of them and is worth keeping is in corpus/."""
+Writes DIRECTORY/<target>/<name>.  The inputs that fuzzing derives from them and that are worth keeping are in corpus/."""
 import gzip, json, os, pathlib, re, struct, sys, tarfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -24,7 +24,7 @@ def text_part(text):
 
 
 def flexible_versions():
-    """From which version on a request has a header with tags."""
+    """Returns the first flexible version of each request, whose header has tagged fields."""
     found = {}
     for path in (ROOT / "protocol/schema").glob("*.msg"):
         for name, version in re.findall(r"^message (\w+)Request request .* flexible (\d+)\+", path.read_text(), re.M):
@@ -50,7 +50,7 @@ def messages(put):
 
 
 def conversation(batch):
-    """Produce, ask for offsets, fetch: old versions, whose form is simple."""
+    """Returns Produce, ListOffsets and Fetch requests in old versions, whose encoding is simple."""
     topic = struct.pack(">i", 1) + text_part(b"topic") + struct.pack(">ii", 1, 0)
     bodies = [(0, 3, struct.pack(">hhi", -1, 1, 1000) + topic + struct.pack(">i", len(batch)) + batch),
               (2, 1, struct.pack(">i", -1) + topic + struct.pack(">q", -2)),
@@ -70,14 +70,14 @@ def batches(put):
         if len(batch) < 1000:
             put("request", "produce-and-fetch-%d" % number, conversation(batch))
     segment = b""
-    for offset, batch in enumerate(small[:12]):  # three records at most in these
+    for offset, batch in enumerate(small[:12]):  # these have at most three records
         segment += struct.pack(">q", offset * 1000) + batch[8:]
     for flags in range(4):
         put("log_recovery", "batches-%d" % flags, bytes([flags, 0, 0, 0]) + part(segment))
 
 
 def answers(put):
-    """For fuzz_client: which call, the broker's highest version, flags, the answers."""
+    """Seeds for fuzz_client: the call, the broker's highest version, flags and the responses."""
     topic = struct.pack(">i", 1) + text_part(b"topic") + struct.pack(">ii", 1, 0)
     for number, line in enumerate(lines("batches.jsonl.gz")):
         batch = bytes(8) + bytes.fromhex(line["hex"])[8:]
@@ -98,7 +98,7 @@ def answers(put):
 
 
 def controllers(put):
-    """Each answer alone, and those of a start, which follow each other."""
+    """Seeds with each controller response by itself, and with the sequence of responses at a startup."""
     bodies = [bytes.fromhex(line["response"])[5:] for line in lines("controllers.jsonl.gz")]
     for number, body in enumerate(bodies):
         if len(body) < 1500:
@@ -125,7 +125,7 @@ def kafka_files(put):
 
 
 def dumps(put):
-    """For fuzz_dump: the beginnings of Kafka's files, under the names the target knows by number."""
+    """Seeds for fuzz_dump: the beginnings of Kafka's files, each with the number that selects its file name."""
     logs = ["txn", "__consumer_offsets", "__transaction_state", "__cluster_metadata"]
     others = {".index": 4, ".timeindex": 5, ".txnindex": 6, ".snapshot": 7}
     with tarfile.open(KAFKA / "clean.tar.xz") as archive:
@@ -175,7 +175,7 @@ def certificates(put):
 
 
 def logins(put):
-    """For fuzz_login: exchanges of each mechanism, accounts, keys."""
+    """Seeds for fuzz_login: exchanges of each SASL mechanism, credentials and keys."""
     def vectors(name):
         with open(VECTORS / "security" / name, encoding="utf-8") as file:
             return [json.loads(line) for line in file]

@@ -1,4 +1,4 @@
-// The JSON API: requests, streams of lines, and what is asked again and again.
+// Client for the JSON API: requests, streamed lines and polling.
 import { createContext, useCallback, useContext, useEffect, useRef, useState } from './preact.js';
 
 const POLL_MS = 5000;
@@ -104,7 +104,7 @@ export function usePolled(path, repeats = true) {
   }, [path]);
   useEffect(() => {
     load();
-    // each refused login would open the browser's dialogue again
+    // polling stops after a failed login, because each failure would open the browser's password dialog again
     const again = () => document.hidden || paused || refused.current || load();
     const timer = repeats && setInterval(again, POLL_MS);
     document.addEventListener('visibilitychange', again);

@@ -1,9 +1,9 @@
-// The frame: which screen an address shows, the keys, and what all screens know of the daemon.
+// The application frame: routing, keyboard shortcuts, and the broker state that all screens share.
 import { html, render, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
 import { Daemon, seesCluster, usePaused, usePolled } from './api.js';
 import { Dialog, Refused, go, here } from './parts.js';
 
-// the first that fits; "*" is a name
+// the first match wins; "*" matches any name
 const SCREENS = [
   ['', 'overview', 'Overview'],
   ['errors', 'errors', 'Errors'],
@@ -38,7 +38,7 @@ function decode(text) {
   try {
     return decodeURIComponent(text);
   } catch {
-    return text; // typed by hand
+    return text; // a malformed escape, typed by hand
   }
 }
 
@@ -132,7 +132,7 @@ function App() {
       if (current) a.setAttribute('aria-current', 'page');
       else a.removeAttribute('aria-current');
     }
-    // who listens to the page hears where they are; not at the start, and not while they type into a filter
+    // announce the new screen to screen readers, but not on the first load or while the user types into a filter
     if (before.current != null && before.current !== shown.path) {
       document.querySelector('main h1')?.focus({ preventScroll: true });
       scrollTo(0, 0);
@@ -164,6 +164,6 @@ const main = document.getElementById('main');
 main.replaceChildren();
 render(html`<${App} />`, main);
 document.querySelector('.skip').addEventListener('click', (event) => {
-  event.preventDefault(); // the address says which screen is shown
+  event.preventDefault(); // following the link would change the URL, which selects the screen
   main.focus();
 });

@@ -1,4 +1,4 @@
-// The brokers of a cluster, and which partitions lack a leader or replicas.
+// The cluster's brokers, and the partitions that are offline or under-replicated.
 import { html } from './preact.js';
 import { query, usePolled } from './api.js';
 import { Badge, Empty, Find, Heading, Loaded, Pages, Table, link } from './parts.js';

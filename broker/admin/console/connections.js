@@ -1,4 +1,4 @@
-// Who is connected.
+// The open client connections.
 import { html, useState } from './preact.js';
 import { api, query, send, useDaemon, usePolled } from './api.js';
 import { Confirm, Empty, Find, Heading, Loaded, Pages, Table, link } from './parts.js';

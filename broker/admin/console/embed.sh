@@ -1,5 +1,5 @@
 #!/bin/sh
-# Writes a C file that holds the console's files, packed: embed.sh OUT FILE...
+# Writes a C file that holds the console's files, gzipped: embed.sh OUT FILE...
 set -eu
 out=$1
 shift

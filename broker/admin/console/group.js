@@ -1,4 +1,4 @@
-// One group: who reads what, and how far they are.
+// One group: its members, assignments and lag.
 import { html, useState } from './preact.js';
 import { groupPath, send, useDaemon, usePolled } from './api.js';
 import { Chart, Confirm, Empty, Heading, Loaded, Table, go, link } from './parts.js';

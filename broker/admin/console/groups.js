@@ -1,4 +1,4 @@
-// Consumer groups by how far they are behind.
+// The list of consumer groups, with their lag.
 import { html } from './preact.js';
 import { query, useDaemon, usePolled } from './api.js';
 import { Badge, Empty, Find, Heading, Loaded, Pages, Table, link, refine } from './parts.js';

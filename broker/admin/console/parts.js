@@ -1,4 +1,4 @@
-// What the screens are built of.
+// Components that the screens share.
 import { html, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
 import { query, useTopicRights } from './api.js';
 import { ago, hexWords, readFramed, time } from './text.js';
@@ -101,7 +101,7 @@ export function Find({ label, value }) {
   const input = useRef(null);
   const timer = useRef(0);
   useLayoutEffect(() => {
-    // what is being typed is newer than what was looked for
+    // do not overwrite the field while the user types, since its text is newer than the last search
     if (document.activeElement !== input.current) setText(value ?? '');
   }, [value]);
   const type = (event) => {
@@ -181,7 +181,7 @@ export function Copy({ text, children = 'Copy' }) {
     try {
       await navigator.clipboard.writeText(text);
     } catch {
-      // over plain HTTP browsers give pages no clipboard
+      // browsers offer no clipboard API over plain HTTP
       const area = document.body.appendChild(Object.assign(document.createElement('textarea'), { value: text }));
       area.select();
       document.execCommand('copy');

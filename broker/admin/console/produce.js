@@ -85,7 +85,7 @@ function Form({ topic, initial }) {
       value: toApi(value),
       headers: headers.map((header) => ({ name: header.name, value: toApi(header.value) })),
     });
-    go(link(['topics', topic, 'records', String(sent.partition), String(sent.offset)])); // so nobody sends it twice
+    go(link(['topics', topic, 'records', String(sent.partition), String(sent.offset)])); // leave the form, so that the user does not send the record twice
   });
   const submit = (event) => {
     event.preventDefault();

@@ -1,10 +1,10 @@
-// One record: what it says, as JSON, text or bytes.
+// One record, shown as JSON, text or bytes.
 import { html, useState } from './preact.js';
 import { api, query, readLines, usePolled, useTopicRights } from './api.js';
 import { Badge, Copy, Heading, Loaded, Preview, Refused, Table, TransactionState, go, link, useAction } from './parts.js';
 import { ago, bytes, count, hexDump, indentJson, readFramed, time, toBase64, zone } from './text.js';
 
-// a record that is opened by its offset is shown whatever became of its transaction
+// a record that is opened by its offset is shown even if its transaction is open or aborted
 const ANY = { isolation: 'read_uncommitted' };
 
 /** The ways a part can be shown, the best one first. */

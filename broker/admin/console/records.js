@@ -1,16 +1,16 @@
-// A topic's records: the newest first, or what a search finds.
+// A topic's records: the newest first, or the results of a search.
 import { html, useCallback, useEffect, useLayoutEffect, useRef, useState } from './preact.js';
 import { api, query, readLines, useDaemon, usePolled } from './api.js';
 import { Empty, Field, Preview, Refused, Table, TopicHead, TransactionState, go, link } from './parts.js';
 import { ago, bytes, count, plural, time, zoneName } from './text.js';
 
 const ROWS_MAX = 500;
-const SHOW_MS = 100; // rows are drawn together
+const SHOW_MS = 100; // rows that arrive within this time are rendered together
 const NOTHING = { rows: [], found: 0, unsearched: 0, runs: false, progress: null, end: null, problem: null };
 
 const place = (record) => `${record.partition}/${record.offset}`;
 
-// The rows and the scroll position of a finished search, while the user looks at its records: {hash, state, top}
+// The rows and the scroll position of a finished search, kept while the user views one of its records: {hash, state, top}
 let left = null;
 addEventListener('hashchange', () => {
   if (left && location.hash !== left.hash && !/^#\/topics\/[^/]+\/records\//.test(location.hash)) left = null;
@@ -59,7 +59,7 @@ function useSearch(topic, initial) {
         timer ||= setTimeout(show, SHOW_MS);
       });
       show({ runs: false });
-      // a follower goes on for as long as the page is there
+      // following resumes for as long as the page is open
       if (asked.follow && last?.resume && !mine.signal.aborted) run({ ...asked, from: last.resume, limit: ROWS_MAX }, true);
     } catch (problem) {
       if (problem.name === 'AbortError') show({ runs: false, end: { reason: 'stopped', resume: null } });
@@ -115,9 +115,9 @@ const RARE = ['partition', 'header', 'match', 'path', 'equals', 'isolation'];
 function Search({ topic, values, runs, stop, again }) {
   const [form, setForm] = useState(readForm(values));
   const shown = JSON.stringify(values);
-  useLayoutEffect(() => setForm(readForm(values)), [shown]); // a frame later it would wipe what was typed since
+  useLayoutEffect(() => setForm(readForm(values)), [shown]); // a normal effect would run a frame later, and erase text typed in between
   const set = (name) => (event) => {
-    const { value } = event.target; // the event is over when the state is made
+    const { value } = event.target; // read the value now, because the state update runs after the event
     setForm((old) => ({ ...old, [name]: value }));
   };
   const submit = (event) => {

@@ -1,4 +1,4 @@
-// Replicas of a partition in words.
+// Describes the replicas of a partition in words.
 import { html } from './preact.js';
 import { Badge } from './parts.js';
 import { plural } from './text.js';

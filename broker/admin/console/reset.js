@@ -40,7 +40,7 @@ export function Reset({ names: [group] }) {
   const path = groupPath(group, '/offsets');
   const set = (name) => (event) => {
     const { value } = event.target;
-    setPlan(null); // it was for something else
+    setPlan(null); // the plan was for other input
     setDone(null);
     setForm((old) => ({ ...old, [name]: value, ...(name === 'to' ? { value: '' } : {}) }));
   };

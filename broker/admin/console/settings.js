@@ -1,4 +1,4 @@
-// Settings of the broker and of topics: what they are, where from, and changing one.
+// Broker and topic settings: their values and sources, and the dialog that changes one.
 import { html, useState } from './preact.js';
 import { send, useDaemon, usePolled } from './api.js';
 import { Badge, Dialog, Field, Find, Heading, Loaded, Refused, Table, refine, useAction } from './parts.js';

@@ -1,4 +1,4 @@
-// Numbers, sizes and times in words.  The daemon's numbers are below 2^53; values of records are never numbers here.
+// Formats numbers, sizes and times.  The broker's numbers are below 2^53; record values are never parsed as numbers.
 
 const whole = new Intl.NumberFormat('en');
 const short = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
@@ -74,7 +74,7 @@ export const zoneName = Intl.DateTimeFormat().resolvedOptions().timeZone ?? zone
 export function meaning(value, unit) {
   const n = Number(value);
   if (value === '' || value == null || !Number.isFinite(n)) return '';
-  if (n > Number.MAX_SAFE_INTEGER) return 'no limit'; // Kafka's largest
+  if (n > Number.MAX_SAFE_INTEGER) return 'no limit'; // Kafka's Long.MAX_VALUE
   if (n === -2 && (unit === 'ms' || unit === 'bytes')) return `same as retention.${unit}`; // local.retention.*
   if (unit === 'ms') return n < 0 ? 'no limit' : n >= 1000 ? span(n) : '';
   if (unit === 'bytes') return n < 0 ? 'no limit' : n >= 1000 ? bytes(n) : '';
@@ -92,7 +92,7 @@ export function indentJson(text, lax = false) {
   const open = [];
   let expects = 'value'; // value, name, colon, end
   let empty = false;
-  // what is nested a thousand times would be a million spaces
+  // limits the depth, because a thousand levels would need a million spaces
   const line = () => open.length < DEEPEST && out.push('\n' + '  '.repeat(open.length));
   while (token.lastIndex < text.length) {
     const from = token.lastIndex;
@@ -141,7 +141,7 @@ export function readFramed({ base64 }) {
   const id = [...data.slice(1, from)].map(hex).join('');
   const schema = from === 5 ? parseInt(id, 16) : id.replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
   try {
-    // a value that was cut may end within a character
+    // a truncated value may end inside a character
     const text = new TextDecoder('utf-8', { fatal: true }).decode(Uint8Array.from(data.slice(from), (c) => c.charCodeAt(0)), { stream: true });
     if (/^\s*[{[]/.test(text)) return { schema, text };
   } catch {

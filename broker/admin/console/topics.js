@@ -1,4 +1,4 @@
-// Finding a topic, and creating one.
+// The list of topics, and the dialog that creates one.
 import { html, useState } from './preact.js';
 import { query, send, useDaemon, usePolled } from './api.js';
 import { Badge, Dialog, Empty, Field, Find, Heading, Loaded, Pages, Refused, Table, go, link, refine, useAction } from './parts.js';

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Makes preact.js, uplot.js and LICENSES again from the npm registry's packages: for new versions, see README.md.
+# Rebuilds preact.js, uplot.js and LICENSES from their npm packages.  README.md lists the versions and checksums.
 set -eu
 cd "$(dirname "$0")"
 work=$(mktemp -d)

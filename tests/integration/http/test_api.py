@@ -1,7 +1,7 @@
-"""/api/v1: what operators see and change by HTTP."""
+"""/api/v1: what operators can see and change over HTTP."""
 from http_api import *
 
-ANY_TEXT = "\"<b>\\&"  # a topic cannot have such a name, a request can
+ANY_TEXT = "\"<b>\\&"  # not a legal topic name, but a request can contain it
 
 
 def refused(answer, status, code=None, field=None):
@@ -9,7 +9,7 @@ def refused(answer, status, code=None, field=None):
     assert answer[1].get("code") == code and answer[1].get("field") == field, answer
 
 
-def topics_are_made_shown_and_deleted():
+def topics_are_created_described_and_deleted():
     broker = HttpBroker("topics").start()
     assert broker.get("/topics") == {"total": 0, "next": None, "hidden_internal": 0, "topics": []}
     status, made = broker.ask("POST", "/topics", {"name": "orders", "partitions": 3,
@@ -37,7 +37,7 @@ def topics_are_made_shown_and_deleted():
     broker.stop()
 
 
-def partitions_show_what_they_hold():
+def partitions_show_their_offsets_and_sizes():
     broker = HttpBroker("partitions").start()
     client = broker.client()
     assert client.create_topic("t", 5)[0] == 0
@@ -82,7 +82,7 @@ def settings_are_planned_and_then_changed():
     status, planned = broker.ask("PATCH", "/topics/t/settings", plan)
     assert status == 200 and planned["settings"][0]["value"] == "1000" and planned["settings"][0]["source"] == "topic"
     assert planned["warnings"] == ["deletes about 2.7 MB at once"], planned["warnings"]
-    assert setting("retention.ms") == before  # it was only a plan
+    assert setting("retention.ms") == before  # it was only a dry run
     status, done = broker.ask("PATCH", "/topics/t/settings", dict(plan, execute=True))
     assert status == 200 and done["settings"] == [setting("retention.ms")], done
     assert (setting("retention.ms")["value"], setting("retention.ms")["default"]) == ("1000", "86400000")
@@ -105,7 +105,7 @@ def settings_are_planned_and_then_changed():
     status, done = broker.ask("PATCH", "/settings", change)
     assert status == 200 and done["settings"][0]["source"] == "dynamic", done
     assert setting("retention.ms")["value"] == "5000000"
-    planned = broker.ask("PATCH", "/settings", {"reset": ["log.retention.ms"]})[1]  # to 24 hours, which are not 24 ms
+    planned = broker.ask("PATCH", "/settings", {"reset": ["log.retention.ms"]})[1]  # falls back to 24 hours, not 24 ms
     assert (planned["settings"][0]["value"], planned["settings"][0]["default"], planned["warnings"]) == ("86400000", "86400000", []), planned
     assert broker.ask("PATCH", "/settings", {"reset": ["log.retention.ms"], "execute": True})[0] == 200
     assert setting("retention.ms")["value"] == "86400000"
@@ -113,7 +113,7 @@ def settings_are_planned_and_then_changed():
     broker.stop()
 
 
-def a_broker_alone_is_a_cluster_in_which_nothing_is_missed():
+def a_standalone_broker_is_a_healthy_cluster():
     broker = HttpBroker("alone", ["node.id=7", "broker.rack=r1"]).start()
     client = broker.client()
     assert client.create_topic("t", 3)[0] == 0 and client.produce("t", batch([b"v" * 100]), 1)[0] == 0
@@ -134,7 +134,7 @@ def a_broker_alone_is_a_cluster_in_which_nothing_is_missed():
     broker.stop()
 
 
-def the_overview_says_whether_it_is_well():
+def the_overview_reports_health():
     broker = HttpBroker("overview").start()
     found = broker.get("/overview")
     assert [one["level"] for one in found["health"]] == ["ok"] and found["topics"] == 0 and len(found["first_steps"]) == 3
@@ -156,7 +156,7 @@ def the_overview_says_whether_it_is_well():
     assert broker.get("/series") == {"series": {}, "step_s": 10, "from_ms": None}
 
     def commit():
-        client.call(10, 0, string("a\",b"))  # makes the topic for offsets
+        client.call(10, 0, string("a\",b"))  # creates __consumer_offsets
         committed = string("t") + array([struct.pack(">iq", 0, 0) + string(None)])
         r = client.call(8, 2, string("a\",b") + struct.pack(">i", -1) + string("") + struct.pack(">q", -1) + array([committed]))
         r.take("i")
@@ -175,10 +175,10 @@ def the_overview_says_whether_it_is_well():
     broker.stop()
 
 
-def ten_thousand_topics_are_read_by_the_page():
+def ten_thousand_topics_are_paged():
     broker = HttpBroker("many")
     with tempfile.TemporaryDirectory(dir="/dev/shm" if os.path.isdir("/dev/shm") else None) as memory:
-        broker.dir = memory  # disks take a minute for so many files
+        broker.dir = memory  # creating so many files takes a minute on a disk
         read_ten_thousand_topics(broker.start())
 
 
@@ -220,7 +220,7 @@ def connections_are_listed_and_closed():
     for at, client in enumerate(clients):
         client.send_raw(client.frame(18, 0, b"", client="worker <%d>" % at))
         client.receive()
-    body = b"\0" + b"\x05java" + b"\x044.3" + b"\0"  # ApiVersions 3: what the client is
+    body = b"\0" + b"\x05java" + b"\x044.3" + b"\0"  # ApiVersions 3: the client's software name and version
     clients[0].send_raw(clients[0].frame(18, 3, body, client="worker <0>"))
     clients[0].receive()
 
@@ -254,11 +254,11 @@ def connections_are_listed_and_closed():
     assert first["id"] not in [one["id"] for one in listed()]
     for name in (first["id"], "99-1", "0-0", "x", "-1--1"):
         refused(broker.ask("DELETE", "/connections/" + name), 404)
-    assert all(client.api_versions() for client in clients)  # nobody is closed in the place of one that has gone
+    assert all(client.api_versions() for client in clients)  # the id of a closed connection closes no other
     refused(broker.ask("GET", "/connections?after=x"), 400, field="after")
     broker.stop()
 
 
-run(connections_are_listed_and_closed, a_broker_alone_is_a_cluster_in_which_nothing_is_missed,
-    the_overview_says_whether_it_is_well, ten_thousand_topics_are_read_by_the_page, topics_are_made_shown_and_deleted,
-    partitions_show_what_they_hold, settings_are_planned_and_then_changed)
+run(connections_are_listed_and_closed, a_standalone_broker_is_a_healthy_cluster,
+    the_overview_reports_health, ten_thousand_topics_are_paged, topics_are_created_described_and_deleted,
+    partitions_show_their_offsets_and_sizes, settings_are_planned_and_then_changed)

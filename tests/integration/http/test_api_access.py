@@ -1,4 +1,4 @@
-"""Who may see and change what by /api/v1: the rights of Kafka's clients, and the operator's switches."""
+"""Access to /api/v1: the same ACLs as for Kafka clients, and the options that disable changes or hide records."""
 from groups import GroupClient
 from http_api import *
 
@@ -10,7 +10,7 @@ def penstock(broker, *arguments, password=None):
                    capture_output=True, timeout=60)
 
 
-def users_see_and_change_what_they_may_as_clients():
+def users_have_the_permissions_of_kafka_clients():
     broker = HttpBroker("rights", ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
                                    "super.users=User:ANONYMOUS;User:root", "sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256",
                                    "listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0"]).start()
@@ -36,7 +36,7 @@ def users_see_and_change_what_they_may_as_clients():
     assert ask("reader", "GET", "/topics/open/settings")["settings"]
     topic_refused, cluster_refused = (403, "TOPIC_AUTHORIZATION_FAILED"), (403, "CLUSTER_AUTHORIZATION_FAILED")
     for path in ("/topics/closed", "/topics/none", "/topics/closed/partitions", "/topics/closed/settings"):
-        assert ask("reader", "GET", path) == topic_refused, path  # nor whether there is such a topic
+        assert ask("reader", "GET", path) == topic_refused, path  # does not reveal whether the topic exists
     for path in ("/dirs", "/series?names=records", "/connections", "/settings", "/cluster", "/cluster/controllers"):
         assert ask("reader", "GET", path) == cluster_refused, (path, ask("reader", "GET", path))
         assert type(ask("root", "GET", path)) is dict, path
@@ -48,7 +48,7 @@ def users_see_and_change_what_they_may_as_clients():
     GroupClient(broker.port).commit("g", {("open", 0): 0})
     penstock(broker, "acls", "allow", "reader", "read", "group", "g")
     plan = lambda topic: ask("reader", "POST", "/groups/g/offsets", {"to": "latest", "topics": {topic: None}})
-    assert plan("open")["skipped"] == 1 and plan("closed") == plan("none") == topic_refused  # a plan tells where a topic ends
+    assert plan("open")["skipped"] == 1 and plan("closed") == plan("none") == topic_refused  # a plan reveals a topic's end offset
     assert ask("reader", "PATCH", "/settings", {"set": {"log.retention.ms": "1"}}) == cluster_refused
     connection = ask("root", "GET", "/connections")["connections"][0]["id"]
     assert ask("reader", "DELETE", "/connections/" + connection) == cluster_refused
@@ -61,7 +61,7 @@ def users_see_and_change_what_they_may_as_clients():
     broker.stop()
 
 
-def nothing_changes_where_that_is_switched_off():
+def changes_can_be_disabled():
     broker = HttpBroker("switch", ["penstock.http.write=false"]).start()
     assert broker.client().create_topic("t")[0] == 0
     tried = 0
@@ -75,4 +75,4 @@ def nothing_changes_where_that_is_switched_off():
     broker.stop()
 
 
-run(users_see_and_change_what_they_may_as_clients, nothing_changes_where_that_is_switched_off)
+run(users_have_the_permissions_of_kafka_clients, changes_can_be_disabled)

@@ -1,4 +1,4 @@
-"""Records and groups at /api/v1: found, shown, produced and deleted; who reads them, and from where."""
+"""Records and groups at /api/v1: searching, producing and deleting records, and describing and resetting groups."""
 import random
 from groups import GroupClient
 from http_api import *
@@ -47,7 +47,7 @@ def records_are_found():
     broker.stop()
 
 
-def pages_of_the_newest_miss_nothing_whatever_the_times():
+def newest_first_pages_miss_nothing_with_unordered_timestamps():
     broker = HttpBroker("times").start()
     client, dice = broker.client(), random.Random(1)
     assert client.create_topic("t", 3, [("retention.ms", "-1")])[0] == 0
@@ -67,7 +67,7 @@ def a_follower_sees_the_last_records_and_then_each_new_one_once():
     broker = HttpBroker("follow").start()
     client = broker.client()
     assert client.create_topic("t", 2, [("retention.ms", "-1")])[0] == 0
-    assert client.produce("t", batch([b"rare"] + [b"v"] * 5000, 1), 1) == (0, 0)  # further back than a first look goes
+    assert client.produce("t", batch([b"rare"] + [b"v"] * 5000, 1), 1) == (0, 0)  # further back than the first round reads
     for i in range(4):
         assert client.produce("t", batch([b"v"], 100000 + i), i % 2)[0] == 0
     for query, last in (("limit=3", [(1, 5001), (0, 1), (1, 5002)]), ("limit=3&value=rare&partition=1", [(1, 0)])):
@@ -84,7 +84,7 @@ def a_follower_sees_the_last_records_and_then_each_new_one_once():
     broker.stop()
 
 
-def a_search_goes_on_among_many_partitions():
+def a_search_over_many_partitions_resumes():
     broker = HttpBroker("many").start()
     client, count = broker.client(), 700
     assert client.create_topic("t", count)[0] == 0 and client.create_topic("other")[0] == 0
@@ -105,7 +105,7 @@ def a_search_goes_on_among_many_partitions():
     broker.stop()
 
 
-def a_search_says_that_it_met_damage():
+def a_search_reports_damage():
     broker = HttpBroker("damage").start()
     client, size = broker.client(), len(batch([b"v" * 5000]))
     assert client.create_topic("t", 3)[0] == 0
@@ -122,7 +122,7 @@ def a_search_says_that_it_met_damage():
     broker.stop()
 
 
-def what_is_produced_is_shown_as_it_is():
+def a_produced_record_is_shown_unchanged():
     broker = HttpBroker("shown").start()
     assert broker.client().create_topic("t")[0] == 0
     markup = "<img src=x onerror=alert(1)> =1+1 日本 \u202e"
@@ -148,7 +148,7 @@ def what_is_produced_is_shown_as_it_is():
     broker.stop()
 
 
-def a_large_record_is_cut():
+def a_large_record_is_truncated():
     broker = HttpBroker("large", ["message.max.bytes=6000000"]).start()
     client = broker.client()
     assert client.create_topic("t")[0] == 0
@@ -160,7 +160,7 @@ def a_large_record_is_cut():
     broker.stop()
 
 
-def groups_are_shown_and_moved():
+def groups_are_described_and_reset():
     broker = HttpBroker("groups").start()
     client = broker.client()
     reader = GroupClient(broker.port)
@@ -195,7 +195,7 @@ def groups_are_shown_and_moved():
     assert broker.ask("POST", path + "/offsets", {"to": "offset"})[1]["field"] == "value"
     assert broker.ask("POST", path + "/offsets", {"to": "there"})[1]["field"] == "to"
     plan = broker.ask("POST", path + "/offsets", {"to": "latest"})[1]
-    assert client.produce("t", batch([b"v"])) == (0, 10)  # producers do not wait for whoever reads a plan
+    assert client.produce("t", batch([b"v"])) == (0, 10)  # producers keep writing while the user reads the plan
     assert broker.ask("POST", path + "/offsets", {"to": "earliest", "execute": True, "digest": plan["digest"]})[0] == 409
     assert broker.ask("POST", path + "/offsets", {"to": "latest", "execute": True, "digest": plan["digest"]})[0] == 200
     assert [p["committed"] for p in broker.get(path + "/offsets")["partitions"]] == [11, 10]
@@ -226,7 +226,7 @@ def many_groups_are_sorted_by_lag_and_by_name():
     broker.stop()
 
 
-def a_topic_that_a_group_has_left_is_outside_its_lag():
+def a_topic_that_a_group_has_left_adds_no_lag():
     broker = HttpBroker("left", ["group.initial.rebalance.delay.ms=0"]).start()
     client, reader = broker.client(), GroupClient(broker.port)
     for topic in ("old", "new"):
@@ -260,7 +260,7 @@ def a_partition_moves_to_another_disk():
     broker.stop()
 
 
-run(a_partition_moves_to_another_disk, records_are_found, what_is_produced_is_shown_as_it_is, a_large_record_is_cut,
-    groups_are_shown_and_moved, a_topic_that_a_group_has_left_is_outside_its_lag, pages_of_the_newest_miss_nothing_whatever_the_times,
-    a_follower_sees_the_last_records_and_then_each_new_one_once, a_search_goes_on_among_many_partitions, a_search_says_that_it_met_damage,
+run(a_partition_moves_to_another_disk, records_are_found, a_produced_record_is_shown_unchanged, a_large_record_is_truncated,
+    groups_are_described_and_reset, a_topic_that_a_group_has_left_adds_no_lag, newest_first_pages_miss_nothing_with_unordered_timestamps,
+    a_follower_sees_the_last_records_and_then_each_new_one_once, a_search_over_many_partitions_resumes, a_search_reports_damage,
     many_groups_are_sorted_by_lag_and_by_name)

@@ -85,7 +85,7 @@ def any_value(random, schema, description, depth=0):
             "boolean": lambda: random.random() < 0.5}.get(kind, lambda: random.choice(TEXTS))()
 
 
-def the_description_holds_whatever_one_asks():
+def every_response_matches_the_description():
     broker = HttpBroker("schema").start()
     client = broker.client()
     description = Description(broker.get("/openapi.json"))
@@ -122,7 +122,7 @@ def the_description_holds_whatever_one_asks():
     broker.stop()
 
 
-def what_tests_of_the_console_show_is_as_described():
+def the_console_fixtures_match_the_description():
     with open(os.path.join(ROOT, "broker/admin/rest/openapi.json")) as file:
         description = Description(json.load(file))
     with open(os.path.join(ROOT, "tests/browser/cluster.json")) as file:
@@ -132,4 +132,4 @@ def what_tests_of_the_console_show_is_as_described():
         description.check_answer(item["get"], (200, answer), path)
 
 
-run(the_description_holds_whatever_one_asks, what_tests_of_the_console_show_is_as_described)
+run(every_response_matches_the_description, the_console_fixtures_match_the_description)

@@ -1,10 +1,10 @@
-"""GET /metrics and /health: what Prometheus and a load balancer ask."""
+"""GET /metrics and /health, as Prometheus and load balancers use them."""
 import gzip, http.client, json, re, ssl
 from penstock import *
 
 
 def start(name, *settings):
-    broker = Broker(name, settings=["penstock.http.listener=127.0.0.1:0", *settings]).start()  # without a scheme: http
+    broker = Broker(name, settings=["penstock.http.listener=127.0.0.1:0", *settings]).start()  # the default scheme is http
     text = wait_for(lambda: re.search(r" http.listening address=127.0.0.1:(\d+)", broker.text()), "the HTTP server")
     return broker, int(text.group(1))
 
@@ -17,7 +17,7 @@ def get(port, path, method="GET", headers=None):
 
 
 def metrics(port):
-    """Every sample by its name and labels; each must belong to a family that was announced, and come once."""
+    """Returns every sample by name and labels; each must belong to a declared family and occur once."""
     status, text = get(port, "/metrics")
     assert status == 200, text
     types, samples = {}, {}
@@ -35,7 +35,7 @@ def metrics(port):
     return samples
 
 
-def numbers_follow_what_happens():
+def metrics_follow_activity():
     broker, port = start("num\"bers\\")
     client = broker.client()
     assert client.create_topic("t", 2, configs=[("flush.messages", "1")])[0] == 0
@@ -58,7 +58,7 @@ def numbers_follow_what_happens():
     broker.stop()
 
 
-def health_and_what_is_not_there():
+def health_and_unknown_paths():
     broker, port = start("health")
     assert get(port, "/health") == (200, "ok\n")
     assert get(port, "/health", "HEAD") == (200, "")
@@ -66,7 +66,7 @@ def health_and_what_is_not_there():
     assert get(port, "/none")[0] == 404
     assert get(port, "/metrics", "DELETE")[0] == 405
     assert get(port, "/health", headers={"X": "x" * 100000})[0] in (400, 413)
-    silent = socket.create_connection(("127.0.0.1", port), 60)  # does not keep the daemon from stopping
+    silent = socket.create_connection(("127.0.0.1", port), 60)  # must not keep the broker from stopping
     silent.sendall(b"GET /metr")
     assert get(port, "/health")[0] == 200
     broker.stop()
@@ -84,7 +84,7 @@ def a_foreign_page_reads_nothing():
     broker.stop()
 
 
-def what_users_do_goes_the_way_of_clients():
+def changes_are_handled_as_client_requests():
     broker, port = start("actions")
     client = broker.client()
     status, text = get(port, "/api/v1/topics/none", "DELETE")
@@ -97,7 +97,7 @@ def what_users_do_goes_the_way_of_clients():
     broker.stop()
 
 
-def large_answers_are_packed_for_those_who_want_it():
+def large_responses_are_gzipped_on_request():
     broker, port = start("packed")
     client = broker.client()
     assert client.create_topic("t", 50)[0] == 0
@@ -111,7 +111,7 @@ def large_answers_are_packed_for_those_who_want_it():
     broker.stop()
 
 
-def who_never_reads_takes_a_bounded_amount_of_memory():
+def clients_that_never_read_use_bounded_memory():
     broker = Broker("slow", ["penstock.http.listener=http://127.0.0.1:0", "message.max.bytes=60000000"]).start()
     port = int(re.search(r" http.listening address=127.0.0.1:(\d+)", broker.text()).group(1))
     assert broker.client().create_topic("t")[0] == 0
@@ -123,7 +123,7 @@ def who_never_reads_takes_a_bounded_amount_of_memory():
         one.sendall(b"GET /api/v1/topics/t/records/0/0/value HTTP/1.1\r\nHost: localhost\r\n\r\n")
         return one, one.recv(12, socket.MSG_WAITALL)[-3:]
 
-    answers = [ask() for _ in range(5)]  # and no more of it is read
+    answers = [ask() for _ in range(5)]  # the rest of these responses is never read
     assert [status for _, status in answers] == [b"200"] * 4 + [b"503"]
     assert get(port, "/health")[0] == 200
     for one, _ in answers:
@@ -159,7 +159,7 @@ def an_encrypted_server_has_its_own_certificate():
         connection.request("GET", "/health")
         assert connection.getresponse().read() == b"ok\n"
     assert "warning" not in broker.text()
-    with socket.create_connection(("127.0.0.1", port), 60) as plain:  # gets no answer, and holds up nobody
+    with socket.create_connection(("127.0.0.1", port), 60) as plain:  # gets no response, and blocks no other client
         plain.sendall(b"GET /health HTTP/1.1\r\nHost: x\r\n\r\n")
         assert not plain.recv(100).startswith(b"HTTP")
     broker.stop()
@@ -176,8 +176,8 @@ def a_wrong_address_is_refused():
     broker.stop()
 
 
-run(numbers_follow_what_happens, health_and_what_is_not_there, a_foreign_page_reads_nothing,
-    what_users_do_goes_the_way_of_clients,
-    large_answers_are_packed_for_those_who_want_it,
-    who_never_reads_takes_a_bounded_amount_of_memory, input_that_cannot_be_parsed_yet_is_bounded,
+run(metrics_follow_activity, health_and_unknown_paths, a_foreign_page_reads_nothing,
+    changes_are_handled_as_client_requests,
+    large_responses_are_gzipped_on_request,
+    clients_that_never_read_use_bounded_memory, input_that_cannot_be_parsed_yet_is_bounded,
     an_encrypted_server_has_its_own_certificate, a_wrong_address_is_refused)

@@ -27,7 +27,7 @@ def tls(name=None):
 
 
 def user_of(broker, **how):
-    """The user that the broker sees (None: anonymous), or the status of its refusal."""
+    """Returns the user that the broker sees (None if anonymous), or the status of its refusal."""
     response = broker.send("/api/v1/overview", **how)
     return json.load(response)["user"] if response.status == 200 else response.status
 
@@ -53,7 +53,7 @@ certify("other-admin", "other-ca", "admin")
 STORES = ["ssl.keystore.location=%s/broker.pem" % TMP, "ssl.truststore.location=%s/ca.crt" % TMP]
 
 
-def only_one_listeners_accounts_count():
+def only_one_listeners_credentials_are_accepted():
     add_scram_user("one", "old")
     broker = HttpBroker("one", [
         "listeners=NODES://127.0.0.1:0,CLIENTS://127.0.0.1:0,TOKENS://127.0.0.1:0,SCRAM://127.0.0.1:0",
@@ -153,7 +153,7 @@ def the_https_port_can_require_certificates_of_its_own():
     broker.stop()
 
 
-def the_first_client_after_a_renewal_gets_the_new_certificate():
+def the_first_client_after_a_tls_reload_gets_the_new_certificate():
     certify("renewed", "ca", "broker")
     shutil.copy(TMP + "/broker.pem", TMP + "/live.pem")
     broker = HttpBroker("renewal", [HTTPS, "listener.name.https.ssl.keystore.location=%s/live.pem" % TMP]).start()
@@ -262,8 +262,8 @@ def the_log_names_the_user():
 
 
 charted = broker_with_lag()  # charts get a value every ten seconds; the other tests run meanwhile
-run(only_one_listeners_accounts_count, a_certificate_listener_takes_certificates_and_no_passwords, a_listener_that_wants_both_gets_both,
+run(only_one_listeners_credentials_are_accepted, a_certificate_listener_takes_certificates_and_no_passwords, a_listener_that_wants_both_gets_both,
     a_revoked_certificate_is_refused_on_an_open_connection,
     the_https_port_can_require_certificates_of_its_own, anonymous_requests_have_the_permissions_of_anonymous_clients,
     metrics_settings_and_directories_need_their_permissions, a_stream_ends_when_access_is_withdrawn, the_log_names_the_user,
-    the_first_client_after_a_renewal_gets_the_new_certificate, a_lag_chart_counts_no_hidden_topic)
+    the_first_client_after_a_tls_reload_gets_the_new_certificate, a_lag_chart_counts_no_hidden_topic)

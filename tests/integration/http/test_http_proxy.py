@@ -45,7 +45,7 @@ class Nginx:
         self.sockets.cleanup()
 
     def send(self, location, path, method="GET", body=None, scheme="https", login=None, **instead):
-        """Sends what a browser does from a page at SCHEME://NAME:8443/LOCATION/."""
+        """Sends the request as a browser does from a page at SCHEME://NAME:8443/LOCATION/."""
         headers = {"Host": NAME + ":8443", "Content-Type": "application/json"}
         if method != "GET":
             headers["Origin"] = "%s://%s:8443" % (scheme, NAME)
@@ -64,7 +64,7 @@ class Nginx:
         return connection.getresponse()
 
 
-def a_broker_with_logins_needs_no_setting():
+def a_broker_with_sasl_needs_no_setting():
     broker = HttpBroker("secured", ["listeners=SASL_PLAINTEXT://127.0.0.1:0", *plain_users("SASL_PLAINTEXT", "app")]).start()
     with Nginx(broker) as nginx:
         for location in LOCATIONS:
@@ -106,9 +106,9 @@ def an_open_broker_says_what_to_set():
     broker.settings.append("penstock.http.hosts=http://%s:8443" % NAME)
     with Nginx(broker.start()) as nginx:
         for location in LOCATIONS:
-            for scheme in ("http", "https"):  # the login is one that nginx's auth_basic passes on
+            for scheme in ("http", "https"):  # nginx's auth_basic passes such credentials on
                 assert nginx.send(location, "/api/v1/topics", "POST", {"name": location + scheme}, scheme, "proxy:user").status == 201
     broker.stop()
 
 
-run(a_broker_with_logins_needs_no_setting, a_proxied_request_is_not_local, an_open_broker_says_what_to_set)
+run(a_broker_with_sasl_needs_no_setting, a_proxied_request_is_not_local, an_open_broker_says_what_to_set)

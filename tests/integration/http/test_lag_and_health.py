@@ -16,7 +16,7 @@ def cli(*words, text=""):
 
 
 def metric(name, path="/metrics", **labels):
-    """None: there is no such series."""
+    """Returns the value, or None if there is no such series."""
     with urllib.request.urlopen("http://127.0.0.1:%d%s" % (broker.http_port, path), timeout=60) as response:
         series = dict(line.rsplit(" ", 1) for line in response.read().decode().splitlines() if not line.startswith("#"))
     value = series.get("penstock_%s{%s}" % (name, ",".join('%s="%s"' % label for label in labels.items())))
@@ -168,7 +168,7 @@ def damage_is_a_problem_until_it_is_deleted():
     assert metric("health_problems", check="damaged") == 0
 
 
-def what_a_user_may_not_see_is_neither_shown_nor_called_well():
+def hidden_data_is_neither_shown_nor_reported_as_healthy():
     global broker, client
     broker.stop()
     broker = HttpBroker("guarded", [*SETTINGS, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -192,4 +192,4 @@ run(a_group_without_commits_is_not_keeping_up, a_transaction_marker_is_no_lag, l
     a_partial_lag_is_marked_as_a_lower_bound,
     deleted_records_are_no_lag, resets_follow_one_rule, offset_files_of_kafka_and_of_spreadsheets_are_read,
     names_cannot_control_the_terminal, partitions_report_their_leader, damage_is_a_problem_until_it_is_deleted,
-    what_a_user_may_not_see_is_neither_shown_nor_called_well)
+    hidden_data_is_neither_shown_nor_reported_as_healthy)

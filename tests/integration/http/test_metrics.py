@@ -1,4 +1,4 @@
-"""/metrics and /metrics/partitions: what Prometheus gets."""
+"""The contents of /metrics and /metrics/partitions."""
 import re
 from http_api import *
 from messages import ask
@@ -10,7 +10,7 @@ ESCAPED = "a\\\"b\\\\c\\n\u00e4"
 
 
 def commit(client, group, topic, partition, offset):
-    client.call(10, 0, string(group))  # makes the topic for offsets
+    client.call(10, 0, string(group))  # creates __consumer_offsets
     committed = string(topic) + array([struct.pack(">iq", partition, offset) + string(None)])
     r = client.call(8, 2, string(group) + struct.pack(">i", -1) + string("") + struct.pack(">q", -1) + array([committed]))
     r.take("i")
@@ -48,7 +48,7 @@ def groups_lag_in_records_and_seconds():
     assert found["penstock_group_partition_offset" + place] == 6 and found["penstock_group_partition_lag_records" + place] == 4
     assert found['penstock_partition_end_offset{topic="t",partition="1"}'] == 10
 
-    broker.restart()  # what is read back was counted before
+    broker.restart()  # commits that are loaded at startup are not counted again
     found = wait_for(lambda: [found for found in [scrape(broker)] if 'penstock_group_members{group="idle"}' in found], "groups")[0]
     assert found['penstock_group_committed_records_total{group="%s",topic="t"}' % ESCAPED] == 0
     assert found['penstock_group_lag_records{group="%s",topic="t"}' % ESCAPED] == 4
@@ -63,7 +63,7 @@ def topics_requests_and_connections_are_counted():
     for partition in (0, 1, 1):
         assert client.produce("t", data, partition)[0] == 0
     assert client.fetch("t", 0, 1)[0] == 0
-    assert client.fetch("t", 6, 1, max_wait=700)[0] == 0  # waits in vain
+    assert client.fetch("t", 6, 1, max_wait=700)[0] == 0  # waits for records until its timeout
     broker.client().close()
     found = wait_for(lambda: [found for found in [scrape(broker)]
                               if found['penstock_connections_closed_total{listener="PLAINTEXT",reason="client"}'] == 1], "the end")[0]
@@ -103,7 +103,7 @@ def open_transactions_are_seen():
     broker.stop()
 
 
-def errors_are_counted_by_api_and_by_whose_they_are():
+def errors_are_counted_by_api_and_class():
     broker = HttpBroker("errors").start()
     client = broker.client()
     assert client.create_topic("t")[0] == 0
@@ -127,7 +127,7 @@ def errors_are_counted_by_api_and_by_whose_they_are():
                     '{api="Fetch",error="UNKNOWN_TOPIC_OR_PARTITION",class="client"}': 1,
                     '{api="Fetch",error="OFFSET_OUT_OF_RANGE",class="client"}': 2,
                     '{api="CreateTopics",error="TOPIC_ALREADY_EXISTS",class="client"}': 1}, seen
-    # one without acknowledgement fails in silence, but for the connection
+    # with acks=0 there is no error response; the broker only closes the connection
     client.send_raw(client.frame(0, 3, client.produce_body("none", batch([b"v"]), acks=0)))
     wait_for(lambda: errors()['{api="Produce",error="UNKNOWN_TOPIC_OR_PARTITION",class="client"}'] == 2, "the error")
 
@@ -142,7 +142,7 @@ def errors_are_counted_by_api_and_by_whose_they_are():
     broker.stop()
 
 
-def what_is_read_from_the_disk_is_counted():
+def cold_reads_are_counted():
     broker = HttpBroker("cold").start()
     client = broker.client()
     assert client.create_topic("t", configs=[("segment.bytes", "1048576")])[0] == 0
@@ -150,7 +150,7 @@ def what_is_read_from_the_disk_is_counted():
         assert client.produce("t", batch([os.urandom(600_000)]))[0] == 0
     name = 'penstock_log_cold_read_bytes_total{dir="%s"}' % broker.dir
     assert client.fetch("t", 0)[0] == 0 and scrape(broker)[name] == 0
-    broker.restart()  # all is on the disk
+    broker.restart()  # the records are on disk
     client = broker.client()
 
     def read_cold():
@@ -164,7 +164,7 @@ def what_is_read_from_the_disk_is_counted():
     broker.stop()
 
 
-def a_broker_alone_misses_no_replica():
+def a_standalone_broker_is_never_under_replicated():
     broker = HttpBroker("alone").start()
     assert broker.client().create_topic("t", 3)[0] == 0
     found = scrape(broker)
@@ -177,7 +177,7 @@ def a_broker_alone_misses_no_replica():
     broker.stop()
 
 
-def coordinators_tell_how_long_writing_takes():
+def coordinators_report_write_latency():
     broker = HttpBroker("coordinators").start()
     client = broker.client()
     assert client.create_topic("t")[0] == 0
@@ -191,7 +191,7 @@ def coordinators_tell_how_long_writing_takes():
     broker.stop()
 
 
-def ends_of_connections_have_reasons():
+def closed_connections_are_counted_by_reason():
     broker = HttpBroker("ends").start()
 
     def closed():
@@ -248,7 +248,7 @@ def the_server_counts_its_own_requests():
     broker.stop()
 
 
-def the_catalogue_has_them_all():
+def the_manual_lists_every_metric():
     broker = HttpBroker("catalogue").start()
     families = {name for path in ("/metrics", "/metrics/partitions") for name in re.findall("^# TYPE ([a-z_]+)", read_metrics(broker, path), re.M)}
     with open("broker/docs/monitoring.md", encoding="utf-8") as file:
@@ -260,6 +260,6 @@ def the_catalogue_has_them_all():
 
 if __name__ == "__main__":
     run(groups_lag_in_records_and_seconds, topics_requests_and_connections_are_counted,
-        open_transactions_are_seen, errors_are_counted_by_api_and_by_whose_they_are,
-        what_is_read_from_the_disk_is_counted, a_broker_alone_misses_no_replica, coordinators_tell_how_long_writing_takes,
-        ends_of_connections_have_reasons, waits_for_quotas_are_counted, the_server_counts_its_own_requests, the_catalogue_has_them_all)
+        open_transactions_are_seen, errors_are_counted_by_api_and_class,
+        cold_reads_are_counted, a_standalone_broker_is_never_under_replicated, coordinators_report_write_latency,
+        closed_connections_are_counted_by_reason, waits_for_quotas_are_counted, the_server_counts_its_own_requests, the_manual_lists_every_metric)

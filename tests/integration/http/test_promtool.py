@@ -1,4 +1,4 @@
-"""What conf/ has for Prometheus and Grafana, held against promtool and against what the daemon answers."""
+"""Checks the Prometheus and Grafana files in conf/ with promtool, and against the broker's metrics."""
 import json, re, shutil, sys
 from penstock import ROOT
 from http_api import *
@@ -45,7 +45,7 @@ def families_are_there_and_well_named():
     known, texts = set(), []
     for path in ("/metrics", "/metrics/partitions"):
         known |= {name.split("{")[0] for name in scrape(broker, path)}
-        known |= set(re.findall("^# TYPE ([a-z_]+) ", read_metrics(broker, path), re.M))  # some have samples in a cluster alone
+        known |= set(re.findall("^# TYPE ([a-z_]+) ", read_metrics(broker, path), re.M))  # some have samples only in a cluster
         connection = http.client.HTTPConnection("127.0.0.1", broker.http_port, timeout=60)
         connection.request("GET", path)
         promtool("check", "metrics", text=connection.getresponse().read().decode())

@@ -13,7 +13,7 @@ VALUES = ['{"level":"ERROR","city":"Zürich"}'.encode(),
 
 
 def search(topic, **query):
-    """The records and the last line."""
+    """Returns the records and the "end" line."""
     lines = broker.get("/topics/%s/records?%s" % (topic, urlencode({"from": "oldest", **query})))
     return [line["record"] for line in lines if "record" in line], lines[-1]["end"]
 

@@ -1,15 +1,15 @@
-"""What tests need to know about how a broker appends: through a mapping, or with pwritev."""
+"""Helpers for tests of how a broker appends: through a mapping, or with pwritev."""
 import http.client, re, subprocess
 
 
 def can_map(path):
-    """Whether the broker maps segments on the file system of `path`: ext4, XFS and tmpfs."""
+    """Returns whether the broker maps segments on the file system of `path`: ext4, XFS and tmpfs."""
     found = subprocess.run(["stat", "--file-system", "--format=%t", path], check=True, capture_output=True, text=True)
     return found.stdout.strip() in ("ef53", "58465342", "1021994")
 
 
 def metrics(broker):
-    """The integer metrics of an HttpBroker, by name with labels."""
+    """Returns the integer metrics of an HttpBroker, by name with labels."""
     connection = http.client.HTTPConnection("127.0.0.1", broker.http_port, timeout=60)
     connection.request("GET", "/metrics")
     text = connection.getresponse().read().decode()

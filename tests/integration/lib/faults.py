@@ -1,4 +1,4 @@
-"""A daemon whose files fail on command: see tests/faults/faulty_files.c."""
+"""A broker whose file operations fail on command: see tests/faults/faulty_files.c."""
 import mmap
 from penstock import *
 
@@ -15,11 +15,11 @@ class FaultyBroker(Broker):
         super().__init__(name, settings, {"PENSTOCK_FAULTS": path})
 
     def fail(self, operation, path, error, after=0):
-        """From the next such call on."""
+        """Makes the operation fail from the next matching call on, or once `after` more calls have succeeded."""
         line = b"%s %s %s %d" % (operation.encode(), path.encode(), error.encode(), after)
         self.work()
         self.order[1:len(line)] = line[1:]
-        self.order[0:1] = line[:1]  # what makes it count comes last
+        self.order[0:1] = line[:1]  # the first byte activates the order, so it is written last
 
     def work(self):
         self.order[0:1] = b"\0"

@@ -10,11 +10,11 @@ libc = ctypes.CDLL(None, use_errno=True)
 
 
 class Unavailable(Exception):
-    """This machine or this user cannot make the file system."""
+    """This machine or this user cannot create the file system."""
 
 
 def enter_mount_namespace():
-    """Call it before the first Disk and before any thread starts."""
+    """Must be called before the first Disk is created and before any thread starts."""
     if libc.unshare(CLONE_NEWNS) != 0 or libc.mount(None, b"/", None, MS_REC | MS_PRIVATE, None) != 0:
         raise Unavailable("no mount namespace (%s): needs root" % os.strerror(ctypes.get_errno()))
 
@@ -24,7 +24,7 @@ def command(*words):
 
 
 class Disk:
-    """Mounted at TMP/name.  XFS needs at least 300 MB and btrfs 110; the image is sparse."""
+    """A file system mounted at TMP/name.  XFS needs at least 300 MB and btrfs 110; the image is sparse."""
 
     def __init__(self, name, megabytes, kind="tmpfs"):
         self.path = os.path.join(TMP, name)
@@ -62,7 +62,7 @@ class Disk:
 
     @contextlib.contextmanager
     def failing(self):
-        """Every read and write of the device fails meanwhile, because the device is one page long; the image keeps its contents."""
+        """Makes every read and write of the device fail, by shrinking the device to one page.  The image keeps its contents."""
         with open(self.device, "rb") as device:
             info = bytearray(fcntl.ioctl(device, LOOP_GET_STATUS64, bytes(LOOP_INFO_BYTES)))
             whole = bytes(info)
@@ -74,7 +74,7 @@ class Disk:
                 fcntl.ioctl(device, LOOP_SET_STATUS64, whole)
 
     def fill(self):
-        """Down to the last page."""
+        """Fills the file system to the last page."""
         with open(os.path.join(self.path, "ballast"), "ab", buffering=0) as f:
             info = os.statvfs(self.path)
             bulk = info.f_bavail * info.f_frsize - (4 << 20)

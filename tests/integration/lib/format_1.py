@@ -1,7 +1,7 @@
-"""Data directories in format 1, what a broker answers about them, and how they were made.
+"""Data directories in format 1, a broker's responses about them, and the code that created them.
 
-`python3 tests/integration/lib/format_1.py PROGRAMS` makes them anew with the programs in the folder PROGRAMS. The ones in
-tests/vectors/format-1 are never replaced: every later release opens them."""
+`python3 tests/integration/lib/format_1.py PROGRAMS` creates them again with the programs in the folder PROGRAMS. Never
+replace the ones in tests/vectors/format-1, because every later release must open them."""
 import gzip, hashlib, json, os, shutil, subprocess, sys, tarfile
 
 if __name__ == "__main__":
@@ -16,9 +16,9 @@ STATES = ("stopped", "killed")
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 NEVER = [("retention.ms", "-1")]
 GROUPS = ("committed", "classic", "consumer", "transactional")
-OPEN = "txn-open"  # a transaction that nobody ends
-BUSY = "busy"  # written so fast that its last file has room prepared after its records when the broker is killed
-# nothing may expire or be cleaned between opening and comparing: the directories are years old by then
+OPEN = "txn-open"  # a transaction that stays open
+BUSY = "busy"  # written so fast that its active segment has preallocated space when the broker is killed
+# nothing may expire or be compacted before the comparison, although the directories may be years old
 SETTINGS = ["log.cleaner.enable=false", "offsets.retention.minutes=2000000000", "group.consumer.max.session.timeout.ms=1800000",
             "group.consumer.session.timeout.ms=1800000"]
 
@@ -51,7 +51,7 @@ def consumed(port, topic, *options):
 
 
 def answers(port):
-    """Everything a user can ask about the directory, as JSON; partitions' addresses and directories' names are left out."""
+    """Returns all that a client can learn about the directory, as JSON, without broker addresses and directory names."""
     client = ConsumerClient(port, 60)
     topics = sorted((t["name"], t["topicId"], len(t["partitions"])) for t in
                     ask(client, "Metadata", 12, {"topics": None})["topics"])
@@ -79,7 +79,7 @@ def answers(port):
     return json.loads(json.dumps(told))
 
 
-# ---- how they were made ----
+# ---- creating the directories ----
 
 def write_topics(broker, client):
     tool = lambda *words, **more: subprocess.run([os.path.join(BUILD, "penstock"), *words, "-b", "127.0.0.1:%d" % broker.port],

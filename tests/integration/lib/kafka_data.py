@@ -1,4 +1,4 @@
-"""Data directories that Apache Kafka has left, and what a consumer must find in them."""
+"""Data directories written by Apache Kafka, and the records that a consumer must find in them."""
 import gzip, json, os, subprocess, tarfile
 from penstock import ROOT
 
@@ -7,14 +7,15 @@ GROUP = "readers"  # has committed offsets in codec-gzip and txn
 
 
 def unpack(name, folder):
-    """The directory NAME (clean or killed) below `folder`; its index files are sparse."""
+    """Unpacks the directory NAME (clean or killed) into `folder`; its index files are sparse."""
     with tarfile.open(os.path.join(VECTORS, name + ".tar.xz")) as archive:
         archive.extractall(folder)
     return os.path.join(folder, "data")
 
 
 def expected():
-    """(topic, partition) -> begin, last stable offset, high watermark, and what a read_committed consumer gets, as lines."""
+    """Maps (topic, partition) to the start offset, the last stable offset, the high watermark, and the lines that a
+    read_committed consumer gets."""
     found = {}
     unhex = lambda text: None if text is None else bytes.fromhex(text).decode()
     with gzip.open(os.path.join(VECTORS, "expected.jsonl.gz"), "rt") as f:
@@ -32,7 +33,7 @@ def line_of(offset, timestamp, kind, key, value, headers):
 
 
 def consumed(build, port, topic, uncommitted=False):
-    """partition -> everything that `penstock consume` gets, as the same lines."""
+    """Maps each partition to the output of `penstock consume`, in the same line format."""
     command = [os.path.join(build, "penstock"), "consume", "-b", "127.0.0.1:%d" % port, "-t", topic, "-o", "beginning",
                "-e", "-J", "-q"] + (["-u"] if uncommitted else [])
     done = subprocess.run(command, capture_output=True, text=True, timeout=120)

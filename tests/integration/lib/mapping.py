@@ -1,4 +1,4 @@
-"""What a test can see of a daemon's mapped segments."""
+"""Helpers that observe a broker's mapped segments."""
 import glob, http.client, re, sys
 from penstock import *
 
@@ -13,7 +13,7 @@ def skip_unless_tmp_is_mapped():
 
 
 def metrics(broker):
-    """The whole numbers, by name with labels.  The broker needs the setting HTTP."""
+    """Returns the integer metrics, by name with labels.  The broker needs the setting HTTP."""
     port = int(re.findall(r" http.listening address=127.0.0.1:(\d+)", broker.text())[-1])
     connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
     connection.request("GET", "/metrics")
@@ -28,7 +28,7 @@ def appended_bytes(broker):
 
 
 def segment_mappings(broker, folder=""):
-    """(address, length) of each mapping of a segment whose path contains `folder`."""
+    """Returns (address, length) for each mapping of a segment whose path contains `folder`."""
     with open("/proc/%d/maps" % broker.process.pid) as maps:
         found = [re.match(r"(\w+)-(\w+)", line) for line in maps if folder in line and line.endswith(".log\n")]
     return [(int(m[1], 16), int(m[2], 16) - int(m[1], 16)) for m in found]
@@ -39,7 +39,7 @@ def active_segment(directory, topic, partition=0):
 
 
 def produce_until_mapped(broker, client, topic, sent, partition=0):
-    """Ends with a batch that was appended through the mapping, adds the values to `sent`, and returns the bytes appended."""
+    """Produces until a batch is appended through the mapping, adds the values to `sent`, and returns the bytes appended."""
     sizes = []
 
     def produce_one():
@@ -55,7 +55,7 @@ def produce_until_mapped(broker, client, topic, sent, partition=0):
 
 
 def produce_to_all(client, topic, partitions, data):
-    """One request with the same batch for each of the partitions; all must be acknowledged."""
+    """Sends one request with the same batch for each partition; all must be acknowledged."""
     parts = [struct.pack(">ii", partition, len(data)) + data for partition in partitions]
     r = client.call(0, 3, string(None) + struct.pack(">hi", 1, 60000) + array([string(topic) + array(parts)]))
     r.take("i"), r.string()

@@ -1,7 +1,8 @@
-"""Any Kafka message as a dictionary: protocol/schema/*.msg, read by another program than msgc and the C engine.
+"""Encodes and decodes any Kafka message as a dictionary. It parses protocol/schema/*.msg independently of msgc and the C
+engine.
 
-Fields are named as in the schemas, with a small first letter. What a request leaves out has its default; a field that
-the version does not have is passed over. Answers come back with every field of their version."""
+Fields are named as in the schemas, with a lower-case first letter. A field that a request omits gets its default, and a
+field that the version does not have is ignored. Responses contain every field of their version."""
 import base64, glob, os, struct
 from penstock import ROOT
 
@@ -101,7 +102,7 @@ class Writer:
         self.message, self.version, self.flexible = message, version, version in message.flexible
 
     def length(self, value, narrow):
-        """The length or count in front of something; value None: null."""
+        """The length or count before a string, bytes or an array; the value None means null."""
         size = -1 if value is None else len(value)
         return uvarint(size + 1) if self.flexible else struct.pack(">h" if narrow else ">i", size)
 
@@ -214,7 +215,7 @@ def decode(name, version, data):
 
 
 def ask(client, name, version, values):
-    """Sends the request `name` ("Metadata") over a penstock.Client and returns its answer."""
+    """Sends the request `name` ("Metadata") over a penstock.Client and returns the response."""
     request, response = MESSAGES[name + "Request"], MESSAGES[name + "Response"]
     header = b"\0" if version in request.flexible else b""
     reader = client.call(int(request.key), version, header + encode(request.name, version, values))

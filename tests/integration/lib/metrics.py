@@ -1,4 +1,4 @@
-"""Reads a daemon's metrics and checks their format."""
+"""Reads a broker's metrics and checks their format."""
 import http.client, re
 
 
@@ -11,7 +11,7 @@ def read_metrics(broker, path="/metrics"):
 
 
 def scrape(broker, path="/metrics"):
-    """Every sample by its name and labels; families come once, and their samples belong to them."""
+    """Returns every sample by name and labels. Checks that each family is declared once, and is followed by its own samples."""
     kinds, samples, family = {}, {}, None
     for line in read_metrics(broker, path).splitlines():
         if line.startswith("# TYPE "):

@@ -1,6 +1,6 @@
-"""A daemon of our own for a test, and a Kafka client in a few lines that can also misbehave.
+"""Starts a broker for a test, and provides a minimal Kafka client that can also send invalid requests.
 
-Nothing here hides an error: a test fails by exception, run by tests/run."""
+Nothing here hides an error: tests/run runs the tests, and they fail by raising an exception."""
 import os, signal, socket, struct, subprocess, tempfile, time
 
 ROOT = os.path.normpath(os.path.join(os.path.abspath(__file__), "../../../.."))
@@ -20,7 +20,7 @@ def wait_for(condition, what, seconds=20):
 
 
 def is_sanitized():
-    """Whether the daemon is built with a sanitizer: its memory says nothing then."""
+    """Returns whether the broker is built with a sanitizer, which makes its memory use meaningless."""
     with open(os.path.join(BUILD, "penstockd"), "rb") as f:
         program = f.read()
     return b"__asan_init" in program or b"__tsan_init" in program
@@ -291,7 +291,7 @@ class Client:
         return producer_id, epoch
 
     def read_all(self, topic, partition=0, offset=0, check_crc=True):
-        """Every value from offset to the end, with its offset; checks that batches follow each other."""
+        """Returns every value from `offset` to the end, and checks that the offsets are consecutive."""
         values = []
         while True:
             error, high_watermark, data = self.fetch(topic, offset, partition, 4 << 20)
@@ -318,7 +318,7 @@ def read_varint(data, at):
 
 
 def parse_batches(data, check_crc=True):
-    """(offset, key, value) of every record of every whole, uncompressed batch."""
+    """Returns (offset, key, value) for every record of every complete, uncompressed batch."""
     out, at = [], 0
     while at + 61 <= len(data):
         base, length = struct.unpack_from(">qi", data, at)

@@ -1,8 +1,8 @@
-"""What every API asks for: a table of requests and of the rights that Apache Kafka wants for them.
+"""The permissions of every API: a table of requests and the ACLs that Apache Kafka requires for them.
 
-Each request is asked by a caller without rights, with all of them, and with each missing in turn. What Kafka has answered
-is recorded; Penstock answers the same. The caller comes from 127.0.0.2, whose permissions are set before; 127.0.0.1 may do
-everything, as Kafka's own nodes are there, too."""
+Each request is sent without permissions, with all of them, and with each one missing in turn. Kafka's responses are
+recorded, and Penstock must respond in the same way. The client connects from 127.0.0.2, whose ACLs are set first. 127.0.0.1
+may do everything, because Kafka's own nodes connect from there."""
 import collections, json
 from messages import ask, encode
 from penstock import Client, Closed, batch, wait_for
@@ -24,13 +24,13 @@ ROWS = []
 
 
 def row(api, rights, values, title="", least=0, most=99, exact=True):
-    """rights: "READ Topic t, ...".  values: what to ask, or a function of the stage and the version, which may prepare
-    things first.  exact: with these rights nothing is refused, and each of them is needed."""
+    """`rights` is "READ Topic t, ...".  `values` is the request, or a function of the stage and the version that returns it
+    and may prepare state first.  `exact` means that these permissions are sufficient and that each of them is needed."""
     ROWS.append(Row(api, [right.strip() for right in rights.split(",") if right], values, title, least, most, exact))
 
 
 def cases(row):
-    """(name, rights granted)"""
+    """The cases of a row: (name, granted permissions)."""
     yield "nothing", []
     for one in row.rights if len(row.rights) > 1 else []:
         yield "all but " + one, [right for right in row.rights if right != one]
@@ -42,7 +42,7 @@ def question(row, version, case):
     return "%s %d%s: %s" % (row.api, version, row.title and ", " + row.title, case)
 
 
-# ---- the stage ----
+# ---- the fixture ----
 
 def creation(right, host):
     operation, resource, name = (right + " kafka-cluster").split()[:3]
@@ -56,7 +56,7 @@ def acl_filter(host):
 
 
 class Stage(Asker):
-    """`ports`: all that decide about permissions; of Kafka's, the controller is another."""
+    """`ports` lists every node that checks permissions; Kafka's controller is a separate one."""
 
     def __init__(self, ports):
         super().__init__(ports[0])
@@ -88,7 +88,7 @@ class Stage(Asker):
 
     def ask_as_caller(self, api, version, values):
         try:
-            if values.get("acks") == 0:  # no answer: the next one tells whether the connection is still there
+            if values.get("acks") == 0:  # there is no response, so the next request shows whether the connection is still open
                 self.caller.send(API_KEYS[api], version, b"\0" + encode(api + "Request", version, values))
                 api, version, values = "ApiVersions", 0, {}
             return plain_errors(self.plain(ask(self.caller, api, version, values)))
@@ -99,7 +99,7 @@ class Stage(Asker):
 
 
     def assigned_by_pattern(self):
-        """A member that may know of one of two topics."""
+        """Sets up a member that may describe only one of two topics."""
         self.grant(["READ Group patterns", "DESCRIBE Topic t"])
         joining = {"groupId": "patterns", "memberId": MEMBER, "rebalanceTimeoutMs": 60000, "topicPartitions": [],
                    "subscribedTopicNames": None, "subscribedTopicRegex": "t|u"}
@@ -114,7 +114,7 @@ class Stage(Asker):
         return topics
 
 
-# What is everybody's own, and none of this test's business.
+# Fields that differ between brokers and have nothing to do with permissions.
 LEFT_OUT = {"errorMessage", "configs", "timestamp", "baseOffset", "logAppendTimeMs", "host", "clientHost", "memberEpoch",
             "groupEpoch", "assignmentEpoch", "producerId", "producerEpoch", "throttleTimeMs", "rack", "logDir", "totalBytes",
             "usableBytes", "apiKeys", "supportedFeatures", "finalizedFeatures", "finalizedFeaturesEpoch", "endOffset",
@@ -128,7 +128,7 @@ def plain_errors(answer):
 
 
 def answers(ports):
-    """{question: answer} of the whole table."""
+    """Returns {request: response} for the whole table."""
     stage, found = Stage(ports), {}
     for one in ROWS:
         for case, granted in cases(one):
@@ -193,7 +193,7 @@ def metadata(*names, **more):
 
 
 def create_by_asking(k, version):
-    """The answer to this asks for the topic; whether it comes into being, the next one tells."""
+    """This request may auto-create the topic; the next one shows whether it did."""
     k.call("DeleteTopics", 1, {"topicNames": ["auto"], "timeoutMs": 30000})
     k.settle()
     return {"topics": [{"name": "auto"}], "allowAutoTopicCreation": 1}
@@ -319,7 +319,7 @@ row("OffsetDelete", "DELETE Group g, READ Topic t, READ Topic none", {"groupId":
 row("OffsetDelete", "DELETE Group none", {"groupId": "none", "topics": parts("t", partitionIndex=0)}, "no group")
 
 def describe_members(k, version):
-    """The group has a member, which has t-0."""
+    """Describes a group whose one member owns t-0."""
     wait_for(lambda: k.call("ConsumerGroupHeartbeat", 1, {
         "groupId": "new-g", "memberId": MEMBER, "memberEpoch": 0, "rebalanceTimeoutMs": 60000, "subscribedTopicNames": ["t"],
         "topicPartitions": []})["assignment"]["topicPartitions"], "an assignment")

@@ -1,7 +1,7 @@
-"""The same questions for any broker: what Apache Kafka answers to them is recorded, and Penstock answers the same.
+"""Requests that compare Penstock with Apache Kafka: Kafka's responses are recorded, and Penstock must respond in the same way.
 
-A group of questions is a function of an Asker; groups are independent of each other and of the order they run in. Every
-question is asked in every version that is served. See tests/clients/README.md for recording."""
+A group of requests is a function that takes an Asker. Groups are independent of each other and of their order. Every
+request is sent in every supported version. tests/clients/README.md describes how to record the responses."""
 import gzip, json, re, struct, time
 from messages import MESSAGES, ask
 from penstock import Client, Closed, batch, record, varint, wait_for
@@ -10,7 +10,7 @@ from txn_questions import transactions
 API_KEYS = {message.name[:-len("Request")]: int(message.key) for message in MESSAGES.values()
             if message.kind == "request"}
 NO_ID, UNKNOWN_ID = "A" * 22, "x" * 21 + "A"
-# Penstock also serves the versions below these, which Kafka 4 cannot be asked in: test_old_clients.py has them.
+# Penstock also serves older versions, which Kafka 4 has dropped; test_old_clients.py tests them.
 KAFKA_4_OLDEST = {"OffsetCommit": 2, "OffsetFetch": 1, "CreateTopics": 2, "DeleteTopics": 1, "DescribeConfigs": 1,
                   "ListOffsets": 1, "DescribeAcls": 1, "CreateAcls": 1, "DeleteAcls": 1, "DescribeLogDirs": 1,
                   "AlterReplicaLogDirs": 1}
@@ -18,13 +18,13 @@ LAST_INT64 = (1 << 63) - 1
 
 
 class Asker:
-    """Asks one broker, and keeps the answers with everything taken out that must differ: ids, ports, times."""
+    """Sends requests to one broker, and stores the responses without the values that must differ: ids, ports and times."""
 
     def __init__(self, port, versions=None):
         self.port, self.client = port, Client(port, 60)
         self.served = {row["apiKey"]: range(row["minVersion"], row["maxVersion"] + 1)
                        for row in ask(self.client, "ApiVersions", 0, {})["apiKeys"]}
-        self.names = {}  # texts that differ from broker to broker -> what stands for them
+        self.names = {}  # maps strings that differ between brokers to placeholders
         self.answers = {}
         self.names[self.call("DescribeCluster", 0, {})["clusterId"]] = "<cluster>"
 
@@ -38,7 +38,7 @@ class Asker:
         return [v for v in self.served.get(API_KEYS[api], ()) if max(least, KAFKA_4_OLDEST.get(api, 0)) <= v <= most]
 
     def plain(self, value, field="", sort=True):
-        """The answer as what can be compared; most lists come out of sets, in no order."""
+        """Normalizes a response for comparison. Most lists are sorted, because Kafka builds them from unordered sets."""
         if isinstance(value, dict):
             return {name: self.plain(part, name, sort) for name, part in value.items()}
         if isinstance(value, list):
@@ -65,7 +65,7 @@ class Asker:
         self.answers[title] = answer
 
     def one(self, title, api, version, values):
-        """Asks in one version, and returns the answer (None: the connection was closed)."""
+        """Sends the request in one version. Returns the response, or None if the connection was closed."""
         try:
             answer = self.call(api, version, values)
         except Closed:
@@ -77,14 +77,14 @@ class Asker:
         return answer
 
     def all(self, title, api, values, least=0, most=99):
-        """Asks in all versions; `values` may be a function of the version."""
+        """Sends the request in all versions; `values` may be a function of the version."""
         for version in self.versions(api, least, most):
             self.one(title, api, version, values(version) if callable(values) else values)
             if api in CHANGES:
                 self.settle()
 
     def settle(self):
-        """Waits until the broker knows what its controller has acknowledged: Kafka publishes a little later."""
+        """Waits until the broker has applied the changes that its controller has acknowledged; Kafka does so a little later."""
         if API_KEYS["DescribeQuorum"] not in self.served:
             return
         quorum = self.call("DescribeQuorum", 0, {"topics": [{"topicName": "__cluster_metadata", "partitions": [{}]}]})
@@ -93,7 +93,7 @@ class Asker:
                  ["finalizedFeaturesEpoch"] >= end - 1, "metadata up to %d" % end)
 
     def topic(self, name, partitions=1, **configs):
-        """Makes a topic and returns its id."""
+        """Creates a topic and returns its id."""
         pairs = [{"name": key.replace("_", "."), "value": str(value)} for key, value in configs.items()]
         result = self.call("CreateTopics", 7, {"topics": [{"name": name, "numPartitions": partitions,
                                                            "replicationFactor": 1, "configs": pairs}]})["topics"][0]
@@ -119,7 +119,7 @@ CHANGES = {"CreateTopics", "DeleteTopics", "CreatePartitions", "AlterConfigs", "
 
 
 def plain_batches(data):
-    """What the headers say; compressors may differ in the bytes they make."""
+    """Returns only the batch headers' fields, because compressors may produce different bytes."""
     found, at = [], 0
     while at + 61 <= len(data):
         base, length = struct.unpack_from(">qi", data, at)
@@ -134,7 +134,7 @@ def plain_batches(data):
 # ---- ApiVersions, Metadata, DescribeCluster, DescribeTopicPartitions, FindCoordinator ----
 
 def api_versions(k):
-    """Only the errors: what is served is compared by the caller."""
+    """Compares only the errors; the caller compares the supported APIs."""
     for name, version in (("", "1"), ("-a", "1"), ("a b", "1"), ("good", "1.2-x"), ("good", "v_1")):
         for v in k.versions("ApiVersions", 3):
             answer = k.call("ApiVersions", v, {"clientSoftwareName": name, "clientSoftwareVersion": version})
@@ -281,7 +281,7 @@ def topic_config_names(k):
 
 
 def topic_config_values(k):
-    """Every topic configuration with every value: one request for each, only checked."""
+    """Tries every value for every topic setting, in one validate-only request each."""
     for name in sorted(topic_config_names(k)):
         answer = k.call("CreateTopics", 7, {"validateOnly": 1, "timeoutMs": 9000, "topics": [
             {"name": "tcv-%d" % i, "numPartitions": 1, "replicationFactor": 1,
@@ -471,7 +471,7 @@ def client_metrics(k):
 
 
 def replication_quotas(k):
-    """Settings that are none before they are altered."""
+    """Settings that have no value until they are altered."""
     keys = ["leader.replication.throttled.rate", "follower.replication.throttled.rate",
             "replica.alter.log.dirs.io.max.bytes.per.second"]
     values = lambda: [entry["value"] for entry in k.call("DescribeConfigs", 4, {"resources": [
@@ -487,7 +487,7 @@ def replication_quotas(k):
 
 
 def broker_loggers(k):
-    """Names of loggers are everybody's own: one is taken, and called so."""
+    """Each broker has its own logger names, so the test picks one and replaces its name with a placeholder."""
     describe = lambda *keys: k.call("DescribeConfigs", 4, {"resources": [resource("1", 8, configurationKeys=keys)]})[
         "results"][0]["configs"]
     logger = next(entry["name"] for entry in describe() if entry["name"] != "root")
@@ -539,7 +539,7 @@ def reassignments(k):
 
 
 def quorum(k):
-    """Offsets, epochs and addresses are everybody's own."""
+    """Ignores offsets, epochs and addresses, which differ between brokers."""
     for topic, partition in (("__cluster_metadata", 0), ("__cluster_metadata", 1), ("none", 0)):
         for version in k.versions("DescribeQuorum"):
             answer = k.call("DescribeQuorum", version, {"topics": [
@@ -583,7 +583,7 @@ def scram_credentials(k):
 
 
 def acls(k):
-    """There is no authorizer."""
+    """ACL requests to a broker without an authorizer."""
     everything = {"resourceTypeFilter": 1, "patternTypeFilter": 1, "operation": 1, "permissionType": 1}
     one = {"resourceType": 2, "resourceName": "t", "principal": "User:a", "host": "*", "operation": 3, "permissionType": 3}
     k.all("all", "DescribeAcls", everything)
@@ -673,13 +673,13 @@ def producing(k):
                 {"name": topic, "partitionData": [{"index": partition, "records": data}]}]})
             for response in answer["responses"][0]["partitionResponses"]:
                 if response["errorCode"] == 0:
-                    response["baseOffset"] = "<offset>"  # it depends on the versions asked before
+                    response["baseOffset"] = "<offset>"  # depends on the versions that were sent before
             k.note("Produce %d: %s" % (v, title), k.plain(answer))
     k.all("nothing", "Produce", {"acks": -1, "timeoutMs": 1000}, 3, 12)
 
 
 def converting(k):
-    """Batches that come in one codec and are kept in another."""
+    """Batches that are produced with one codec and stored with another."""
     plain = record(0, b"k", b"v" * 50) + record(1, b"k", b"w" * 50)
     for codec in ("producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"):
         name = "conv-" + codec
@@ -694,7 +694,7 @@ def converting(k):
 def sequences(k):
     k.topic("seq")
     new = lambda: k.call("InitProducerId", 4, {"transactionalId": None, "transactionTimeoutMs": 60000})
-    wait_for(lambda: new()["errorCode"] == 0, "producer ids")  # Kafka fetches the first block when it is asked for one
+    wait_for(lambda: new()["errorCode"] == 0, "producer ids")  # Kafka allocates its first block of ids on the first request
     producer = new()["producerId"]
     for title, epoch, sequence, count in (
             ("first", 0, 0, 3), ("next", 0, 3, 1), ("again", 0, 3, 1), ("the first again", 0, 0, 3), ("a gap", 0, 6, 1),
@@ -843,14 +843,14 @@ def describe_log_dirs(k):
                     if part in result:
                         result[part] = "<bytes>" if result[part] > 0 else result[part]
                 for replica in (replica for topic in result["topics"] for replica in topic["partitions"]):
-                    replica.pop("isMapped", None)  # Penstock's own
+                    replica.pop("isMapped", None)  # a field that only Penstock has
             k.note("DescribeLogDirs %d: %s" % (v, title), k.plain(answer))
 
 
 def find_coordinator(k):
     old = lambda key, kind=0: {"key": key, "keyType": kind}
     new = lambda *keys, kind=0: {"keyType": kind, "coordinatorKeys": list(keys)}
-    k.call("FindCoordinator", 4, new("g"))  # makes __consumer_offsets
+    k.call("FindCoordinator", 4, new("g"))  # creates __consumer_offsets
     ready = lambda: k.call("FindCoordinator", 4, new("g"))["coordinators"][0]["errorCode"] == 0
     wait_for(ready, "a coordinator", 60)
     k.all("a group", "FindCoordinator", old("g"), 0, 3)
@@ -864,7 +864,7 @@ def find_coordinator(k):
 
 
 def group_offsets(k):
-    """Offsets without members."""
+    """Offset requests for groups without members."""
     k.topic("o", 3)
     k.call("FindCoordinator", 4, {"coordinatorKeys": ["g"]})
     ready = lambda group: k.call("OffsetFetch", 2, {"groupId": group, "topics": None})["errorCode"] == 0
@@ -907,7 +907,7 @@ def group_offsets(k):
 
 
 def group_members(k):
-    """Members of the classic protocol, alone in their groups."""
+    """Members of the classic protocol, each in its own group."""
     k.topic("m", 3)
     subscription = bytes.fromhex("00000000000100016dffffffff")  # version 0, topic m
     protocol = {"name": "range", "metadata": subscription}
@@ -919,7 +919,7 @@ def group_members(k):
         k.all(title, "JoinGroup", join(**fault))
 
     def enter(version, **more):
-        """As a client does; returns the member's id."""
+        """Joins the group as a client does, and returns the member's id."""
         answer = k.call("JoinGroup", version, join(**more))
         if answer["errorCode"] == 79:
             k.names[answer["memberId"]] = "<member>"
@@ -1038,7 +1038,7 @@ GROUPS = [api_versions, metadata, describe_cluster, describe_topic_partitions, c
 
 
 def answers(port):
-    """All questions to the broker at that port: {group: {question: answer}}."""
+    """Sends all requests to the broker at that port. Returns {group: {request: response}}."""
     found = {}
     for group in GROUPS:
         k = Asker(port)
@@ -1051,7 +1051,7 @@ def answers(port):
 # ---- comparing ----
 
 GENERAL_TEXT = "This most likely occurs because of a request being malformed by the client library"
-# Where Penstock answers otherwise on purpose: question, place in the answer, why.
+# Intentional differences from Kafka: the request, the path in the response, and the reason.
 OTHERWISE = [
     (r"segment\.bytes=14$", r"", "a size that Kafka 3 took is raised to the minimum"),
     (r"Produce \d+: (an unknown codec|garbage as gzip)", r"", "INVALID_RECORD; Kafka says UNKNOWN_SERVER_ERROR"),
@@ -1065,7 +1065,7 @@ OTHERWISE = [
 
 
 def by_name(values):
-    """A list of named things as a dictionary, so that a difference names them."""
+    """Turns a list of named items into a dictionary, so that a reported difference has the item's name."""
     names = [value.get("name") if isinstance(value, dict) else None for value in values]
     if None in names or len(set(names)) != len(names):
         return {"[%d]" % i: value for i, value in enumerate(values)}
@@ -1073,19 +1073,19 @@ def by_name(values):
 
 
 def differences(kafka, ours, path=""):
-    """(place, Kafka's, ours) of everything that is not the same."""
+    """Finds every difference, as (path, Kafka's value, Penstock's value)."""
     if isinstance(kafka, list) and isinstance(ours, list):
         kafka, ours = by_name(kafka), by_name(ours)
     if isinstance(kafka, dict) and isinstance(ours, dict):
         return [difference for name in dict(kafka, **ours) for difference in
                 differences(kafka.get(name, "(not there)"), ours.get(name, "(not there)"), path + "." + name)]
     if path.endswith("rrorMessage") and (kafka is None or str(kafka).startswith(GENERAL_TEXT)):
-        return []  # ours says more
+        return []  # Penstock's message is more detailed
     return [] if kafka == ours else [(path, kafka, ours)]
 
 
 def changes(before, after):
-    """Everything in which two sets of answers of one broker differ."""
+    """Finds every difference between two sets of responses from one broker."""
     return ["%s%s: before %.200s, now %.200s" % (question, place, old, new) for group in dict(before, **after)
             for question in dict(before.get(group, {}), **after.get(group, {}))
             for place, old, new in differences(before.get(group, {}).get(question),
@@ -1093,7 +1093,7 @@ def changes(before, after):
 
 
 def compare(kafka, ours):
-    """Lines that tell every difference that is not wanted; only versions that both serve are compared."""
+    """Returns a line for every unintended difference. Compares only the versions that both brokers serve."""
     lines, compared = [], 0
     for group, questions in ours.items():
         for question, answer in questions.items():

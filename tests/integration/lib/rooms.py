@@ -1,11 +1,11 @@
-"""Rooms for what wants a machine of its own: a root folder, processes and a network that others neither see nor touch."""
+"""Sandboxes for tests that need a machine of their own: an isolated root directory, process table and network."""
 import os, shutil, subprocess
 
 NEEDED = ["unshare", "mount", "ip", "chroot"]
 
 
 def lacking():
-    """Why there are no rooms here; None: there are."""
+    """Returns why this machine cannot create a sandbox, or None if it can."""
     if os.geteuid() != 0:
         return "only root makes rooms"
     missing = [program for program in NEEDED if shutil.which(program) is None]
@@ -16,14 +16,14 @@ def lacking():
 
 
 class Room:
-    """`folder` becomes the root; `mounts` are shell commands that run before, with $ROOT."""
+    """A sandbox whose root is `folder`.  `mounts` are shell commands that run first, with $ROOT set."""
 
     def __init__(self, folder, mounts=""):
         self.folder = folder
         self.mounts = mounts
 
     def run(self, script, **environment):
-        """The output of a shell script that runs beside the root, with $ROOT.  All it has started ends with it."""
+        """Runs a shell script with $ROOT set, without changing its root, and returns its output.  Its children end with it."""
         prepare = "set -eu\nip link set lo up\n" + self.mounts + "\nmount -t proc proc $ROOT/proc\n"
         command = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "sh", "-c", prepare + script]
         done = subprocess.run(command, capture_output=True, text=True, timeout=120, stdin=subprocess.DEVNULL,

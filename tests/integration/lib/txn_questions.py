@@ -1,4 +1,4 @@
-"""Questions about transactions: a group of questions.py."""
+"""Transaction requests: one of the groups of questions.py."""
 from penstock import batch, wait_for
 
 TRANSACTIONAL = 0x10
@@ -7,7 +7,7 @@ OK = lambda values: values["errorCode"] == 0
 
 
 class Producer:
-    """Prepares what is asked about; every version gets a producer of its own, so that all find the same state."""
+    """Prepares the state for a request. Every version gets its own producer, so that all versions find the same state."""
 
     def __init__(self, k, name, epochs=False):
         self.k, self.name, self.epochs = k, name, epochs
@@ -48,14 +48,14 @@ class Producer:
         return self.settled()
 
     def settled(self):
-        """Kafka writes the markers after it has answered."""
+        """Waits for the markers, which Kafka writes after it has responded."""
         wait_for(lambda: not self.k.call("DescribeTransactions", 0, {"transactionalIds": [self.name]})[
             "transactionStates"][0]["transactionState"].startswith("Prepare"), "the end of " + self.name, 60)
         return self
 
 
 def each(k, title, api, least=0, most=99):
-    """(version, a name for its producer)"""
+    """Iterates over (version, a name for that version's producer)."""
     return [(v, "%s-%s-%d" % (api, title.replace(" ", "-"), v)) for v in k.versions(api, least, most)]
 
 

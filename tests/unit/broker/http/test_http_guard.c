@@ -8,7 +8,7 @@
 
 #define HOSTS "null, console.example.org, http://proxy.example:8080"
 
-static void only_names_that_no_foreign_page_can_have_are_known(void **state)
+static void only_host_names_that_no_other_site_can_have_are_known(void **state)
 {
     static const char *const known[] = {NULL,
                                         "",
@@ -34,7 +34,7 @@ static void only_names_that_no_foreign_page_can_have_are_known(void **state)
         assert_false(http_host_is_known(foreign[i], HOSTS, "box.example"));
 }
 
-static void requests_that_pages_of_others_can_make_are_refused(void **state)
+static void cross_site_changes_are_refused(void **state)
 {
     static const struct {
         int status;
@@ -92,8 +92,8 @@ static void requests_that_pages_of_others_can_make_are_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_names_that_no_foreign_page_can_have_are_known),
-        cmocka_unit_test(requests_that_pages_of_others_can_make_are_refused),
+        cmocka_unit_test(only_host_names_that_no_other_site_can_have_are_known),
+        cmocka_unit_test(cross_site_changes_are_refused),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

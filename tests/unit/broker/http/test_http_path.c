@@ -18,7 +18,7 @@ static int drop_arena(void **state)
     return 0;
 }
 
-static void paths_fit_their_pattern_alone(void **state)
+static void paths_match_only_their_pattern(void **state)
 {
     static const struct {
         const char *path;
@@ -68,7 +68,7 @@ static void queries_are_decoded(void **state)
     assert_int_equal(query.count, 0);
 }
 
-static void a_query_of_endless_parameters_is_refused(void **state)
+static void a_query_with_too_many_parameters_is_refused(void **state)
 {
     char text[2 * HTTP_PARAMETERS_MAX + 3];
     struct http_query query;
@@ -82,9 +82,9 @@ static void a_query_of_endless_parameters_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(paths_fit_their_pattern_alone),
+        cmocka_unit_test(paths_match_only_their_pattern),
         cmocka_unit_test(queries_are_decoded),
-        cmocka_unit_test(a_query_of_endless_parameters_is_refused),
+        cmocka_unit_test(a_query_with_too_many_parameters_is_refused),
     };
 
     return cmocka_run_group_tests(tests, make_arena, drop_arena);
