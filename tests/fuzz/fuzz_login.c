@@ -18,20 +18,20 @@ static void exchange_tokens(struct sasl_mechanism *mechanism, struct wire_reader
 {
     struct sasl_exchange *exchange = mechanism->begin(mechanism);
     enum sasl_outcome outcome = SASL_GOES_ON;
-    struct buf answer;
+    struct buf reply;
     struct str token;
 
-    buf_init(&answer, BYTES_MAX);
+    buf_init(&reply, BYTES_MAX);
     while (outcome == SASL_GOES_ON && fuzz_next_part(reader, &token)) {
-        struct sasl_step step = {.answer = &answer, .now_ms = NOW_MS};
+        struct sasl_step step = {.answer = &reply, .now_ms = NOW_MS};
 
-        buf_reset(&answer);
+        buf_reset(&reply);
         outcome = exchange->step(exchange, token, &step);
         BUG_ON(outcome == SASL_DONE && step.user.length == 0);
     }
     exchange->end(exchange);
     mechanism->free(mechanism);
-    buf_free(&answer);
+    buf_free(&reply);
 }
 
 static void log_in_by_plain(struct wire_reader *reader)
@@ -67,25 +67,25 @@ static void log_in_by_scram(struct wire_reader *reader)
     uint8_t salted[SCRAM_KEY_BYTES_MAX] = {0};
     struct scram_server server = {.user = {NULL, 0}};
     struct scram_client client;
-    struct buf answer;
+    struct buf reply;
     struct str token;
 
-    buf_init(&answer, BYTES_MAX);
+    buf_init(&reply, BYTES_MAX);
     if (fuzz_next_part(reader, &token) && scram_server_begin(&server, SCRAM_SHA_256, token) == PST_OK) {
         BUG_ON(server.user.length == 0);
-        BUG_ON(scram_server_challenge(&server, &keys, nonce, 4096, nonce, &answer) != PST_OK);
+        BUG_ON(scram_server_challenge(&server, &keys, nonce, 4096, nonce, &reply) != PST_OK);
         if (fuzz_next_part(reader, &token))
-            BUG_ON(scram_server_verify(&server, token, &answer) == PST_OK); /* no password has these keys */
+            BUG_ON(scram_server_verify(&server, token, &reply) == PST_OK); /* no password has these keys */
     }
     scram_server_end(&server);
-    buf_reset(&answer);
-    if (scram_client_begin(&client, SCRAM_SHA_256, nonce, nonce, &answer) == PST_OK &&
+    buf_reset(&reply);
+    if (scram_client_begin(&client, SCRAM_SHA_256, nonce, nonce, &reply) == PST_OK &&
         fuzz_next_part(reader, &token) && scram_client_receive(&client, token) == PST_OK) {
         BUG_ON(client.iterations < SCRAM_ITERATIONS_MIN);
-        BUG_ON(scram_client_prove(&client, salted, &answer) != PST_OK);
+        BUG_ON(scram_client_prove(&client, salted, &reply) != PST_OK);
     }
     scram_client_end(&client);
-    buf_free(&answer);
+    buf_free(&reply);
 }
 
 static void read_settings(struct wire_reader *reader)

@@ -4,9 +4,9 @@ from http_api import *
 ANY_TEXT = "\"<b>\\&"  # not a legal topic name, but a request can contain it
 
 
-def refused(answer, status, code=None, field=None):
-    assert answer[0] == status and answer[1]["status"] == status and answer[1]["detail"], answer
-    assert answer[1].get("code") == code and answer[1].get("field") == field, answer
+def refused(response, status, code=None, field=None):
+    assert response[0] == status and response[1]["status"] == status and response[1]["detail"], response
+    assert response[1].get("code") == code and response[1].get("field") == field, response
 
 
 def topics_are_created_described_and_deleted():

@@ -5,9 +5,9 @@ import http.client, re
 def read_metrics(broker, path="/metrics"):
     connection = http.client.HTTPConnection("127.0.0.1", broker.http_port, timeout=60)
     connection.request("GET", path)
-    answer = connection.getresponse()
-    assert answer.status == 200
-    return answer.read().decode()
+    response = connection.getresponse()
+    assert response.status == 200
+    return response.read().decode()
 
 
 def scrape(broker, path="/metrics"):
