@@ -18,6 +18,7 @@
 #include "tests/support/temp_dir.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -94,11 +95,11 @@ static int send_request(const struct target *target, struct str request, const c
     if (bytes.length > 0)
         got = send(peer.fd, bytes.at, bytes.length, MSG_NOSIGNAL);
     buf_free(&bytes);
-    while (got > 0 && length < sizeof start - 1 && poll(&peer, 1, wait_ms) > 0) {
+    while (got > 0 && length < sizeof start - 1 && TEMP_FAILURE_RETRY(poll(&peer, 1, wait_ms)) > 0) {
         got = recv(peer.fd, start + length, sizeof start - 1 - length, 0);
         length += got > 0 ? (size_t)got : 0;
     }
-    while (got > 0 && poll(&peer, 1, wait_ms) > 0)
+    while (got > 0 && TEMP_FAILURE_RETRY(poll(&peer, 1, wait_ms)) > 0)
         got = recv(peer.fd, rest, sizeof rest, 0);
     close(peer.fd);
     if (length < sizeof "HTTP/1.1 200 ")

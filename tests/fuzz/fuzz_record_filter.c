@@ -10,7 +10,7 @@
 
 static void filter_record(const struct http_query *query, struct str bytes)
 {
-    const struct record record = {.key = bytes, .value = bytes};
+    const struct record record = {.key = bytes, .value = bytes, .raw_headers = bytes};
     char reason[FILTER_REASON_BYTES] = "";
     struct record_filter filter;
     enum pst_status status = record_filter_read(query, &filter, reason);

@@ -8,10 +8,12 @@
 #include "msg/create_topics.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #define ANSWER_BYTES_MAX (64u << 20)
 #define ANSWER_WAIT_MS   50 /* a fetch may wait for data longer: then the connection goes under it */
@@ -52,7 +54,7 @@ static bool receive(struct talk *talk, uint8_t *to, size_t length, int wait_ms)
     while (length > 0) {
         ssize_t got;
 
-        if (poll(&poll_fd, 1, wait_ms) <= 0)
+        if (TEMP_FAILURE_RETRY(poll(&poll_fd, 1, wait_ms)) <= 0) /* libFuzzer has a timer signal */
             return false;
         got = recv(talk->fd, to, length, 0);
         if (got <= 0)
