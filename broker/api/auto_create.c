@@ -61,7 +61,7 @@ void wished_topics_create(struct call *call, const struct metadata_new_topic *to
             continue;
         wanted[wish->request.topics_count++] = (struct create_topics_request_creatable_topic){
             .name = topics[i].name,
-            .num_partitions = chosen_number(options, "num.partitions", options->num_partitions),
+            .num_partitions = chosen_number(options, "num.partitions", OPTION_NOW(options, num_partitions)),
             .replication_factor = (int16_t)chosen_number(options, "default.replication.factor",
                                                          options->default_replication_factor)};
     }

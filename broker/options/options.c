@@ -180,7 +180,7 @@ void options_mark_set(struct broker_options *options, const struct option_row *r
     uint8_t bit = (uint8_t)(1u << (row - rows) % 8);
     uint8_t *byte = &options->set[(row - rows) / 8];
 
-    *byte = (uint8_t)(set ? *byte | bit : *byte & ~bit);
+    __atomic_store_n(byte, (uint8_t)(set ? *byte | bit : *byte & ~bit), __ATOMIC_RELAXED);
 }
 
 /* ---- what was written ---- */
@@ -436,7 +436,7 @@ void options_format_default(const struct option_row *row, struct buf *out)
 
 bool options_is_set(const struct broker_options *options, const struct option_row *row)
 {
-    return (options->set[(row - rows) / 8] >> (row - rows) % 8 & 1) != 0;
+    return (OPTION_NOW(options, set[(row - rows) / 8]) >> (row - rows) % 8 & 1) != 0;
 }
 
 void options_write_sample(struct buf *out)

@@ -183,6 +183,8 @@ static void answer_forwarded(struct forwarding *forwarding, int16_t error, const
 static void fill_topic_defaults(const struct broker_options *options,
                                 const struct create_topics_request *request)
 {
+    int64_t partitions = OPTION_NOW(options, num_partitions);
+
     for (int32_t i = 0; i < request->topics_count; i++) {
         struct create_topics_request_creatable_topic *topic = &request->topics[i];
 
@@ -190,8 +192,8 @@ static void fill_topic_defaults(const struct broker_options *options,
             continue;
         if (topic->replication_factor == -1 && options->default_replication_factor > 1)
             topic->replication_factor = (int16_t)options->default_replication_factor;
-        if (topic->num_partitions == -1 && options->num_partitions > 1)
-            topic->num_partitions = (int32_t)options->num_partitions;
+        if (topic->num_partitions == -1 && partitions > 1)
+            topic->num_partitions = (int32_t)partitions;
     }
 }
 
