@@ -33,7 +33,7 @@ bool options_join_cluster(const struct broker_options *options)
     return has_role_of_broker(options) && names_controllers(options);
 }
 
-/* HOST:PORT or [HOST]:PORT. */
+/* Parses HOST:PORT or [HOST]:PORT. */
 static bool read_controller(struct str text, struct controller_address *ret)
 {
     const char *colon = memrchr(text.at, ':', text.length);
@@ -98,7 +98,7 @@ static enum pst_status check_selector(const struct broker_options *options, stru
                           names[2]);
 }
 
-/* ---- a node that does not join: it may name no controller but itself ---- */
+/* ---- a standalone broker, which may name no controller but itself ---- */
 
 static unsigned count_controllers(const char *list, struct str *ret_last)
 {
@@ -138,7 +138,8 @@ static bool listeners_name_host(const char *listeners, const char *host)
     return found;
 }
 
-/* An address has no id: the node must have the controller's role, and the host must be one of its names. */
+/* A bootstrap address has no node id. It means this node if the node has the controller role and the host
+ * is one of its names. */
 static bool is_own_server(const struct broker_options *options, struct str server)
 {
     struct controller_address address;
@@ -239,7 +240,7 @@ enum pst_status cluster_options_check(const struct broker_options *options, stru
     if (status == PST_OK && listeners_find_inter_broker(options, &advertised) < 0)
         return options_refuse(options, "inter.broker.listener.name", reason,
                               "none of the listeners is for other brokers: name the one they shall use");
-    return PST_OK; /* what is wrong with the listeners is told elsewhere */
+    return PST_OK; /* another check reports invalid listeners */
 }
 
 void cluster_options_warn(const struct broker_options *options, struct buf *messages)

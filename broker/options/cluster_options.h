@@ -1,4 +1,4 @@
-/* Whether a broker decides everything by itself, or joins the cluster of some controllers. */
+/* Decides from the options whether the broker runs standalone or joins a cluster of KRaft controllers. */
 #ifndef PENSTOCK_BROKER_OPTIONS_CLUSTER_OPTIONS_H
 #define PENSTOCK_BROKER_OPTIONS_CLUSTER_OPTIONS_H
 
@@ -24,18 +24,18 @@ struct controller_addresses {
     unsigned count;
 };
 
-/* process.roles is "broker" and controllers are named. */
+/* Returns true if process.roles is "broker" and the options name controllers. */
 bool options_join_cluster(const struct broker_options *options);
-/* The controllers that the options name; they know the others.  PST_INVALID, with "key=value: what is wrong"
- * appended to `reason`. */
+/* Parses the controllers that the options name; the broker discovers the others from these. Returns
+ * PST_INVALID, with "key=value: what is wrong" appended to `reason`. */
 MUST_CHECK enum pst_status options_controllers(const struct broker_options *options,
                                                struct controller_addresses *ret, struct buf *reason);
-/* What cannot work in a cluster, and named controllers that a single node would ignore.  PST_INVALID,
- * likewise. */
+/* Refuses settings that cannot work in a cluster, and controllers that a standalone broker would ignore.
+ * Errors as for options_controllers. */
 MUST_CHECK enum pst_status cluster_options_check(const struct broker_options *options, struct buf *reason);
-/* What is without effect. */
+/* Warns of cluster settings that a standalone broker ignores. */
 void cluster_options_warn(const struct broker_options *options, struct buf *messages);
-/* A broker alone has one replica of everything, whatever is given. */
+/* Sets default.replication.factor to 1 on a standalone broker. */
 void cluster_options_settle(struct broker_options *options);
 
 #endif

@@ -67,7 +67,7 @@ static bool set_option_pair(struct broker_options *options, const char *pair, st
     return status == PST_OK;
 }
 
-/* Short for the two options that a broker in a cluster needs. */
+/* --join sets the two options that a broker in a cluster needs. */
 static bool join_controllers(struct broker_options *options, const char *controllers, struct buf *messages)
 {
     if (controllers[0] == '\0') {
@@ -79,7 +79,7 @@ static bool join_controllers(struct broker_options *options, const char *control
                PST_OK;
 }
 
-/* Warns of lines in the file that `where` overrides: a reader of the file would take them for the truth. */
+/* Warns of each value in the file that `where` overrides, because the file would mislead its reader. */
 static void tell_hidden(const struct broker_options *file, const struct broker_options *options,
                         const char *where, struct buf *messages)
 {
@@ -107,7 +107,7 @@ static void tell_hidden(const struct broker_options *file, const struct broker_o
     }
 }
 
-/* The value of an option that needs one: "--set x", or "--set=x". */
+/* Returns the value of "--set x" or "--set=x", or NULL if argv[*i] is another argument. */
 static const char *argument_value(int argc, char **argv, int *i, const char *name)
 {
     size_t length = strlen(name);
@@ -144,8 +144,8 @@ static bool read_files(int argc, char **argv, struct broker_options *options, st
     return true;
 }
 
-/* Mounted files, the files of -c, and variables: each overrides those before it.  *ret_before gets the
- * result. */
+/* Reads mounted files, the files of -c, and variables; each overrides the earlier ones. *ret_before gets a
+ * copy of the result. */
 static bool read_files_and_variables(int argc, char **argv, struct environment *environment,
                                      struct broker_options *options, struct broker_options *ret_before,
                                      struct buf *messages)
@@ -201,7 +201,7 @@ enum cmdline_action cmdline_read(int argc, char **argv, struct broker_options *o
     struct environment *environment = uses_environment ? environment_new(environ, options, messages) : NULL;
     struct broker_options file;
 
-    /* the files first, whatever the order */
+    /* Files are read first, wherever -c stands among the arguments. */
     if (options_init(&file) == PST_OK && (environment != NULL || !uses_environment) &&
         read_files_and_variables(argc, argv, environment, options, &file, messages))
         action = read_arguments(argc, argv, options, messages);

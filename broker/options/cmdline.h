@@ -10,11 +10,11 @@ enum cmdline_action {
     CMDLINE_SAMPLE, /* --sample-config */
     CMDLINE_HELP,
     CMDLINE_VERSION,
-    CMDLINE_ERROR, /* messages say why */
+    CMDLINE_ERROR, /* `messages` has the reason */
 };
 
-/* Reads -c FILE and --set key=value into `options` (initialised by the caller; also used again for a reload).
- */
+/* Reads -c FILE, --set KEY=VALUE and, with --environment, the variables into `options`, which the caller
+ * has initialised. A reload calls it again. */
 enum cmdline_action cmdline_read(int argc, char **argv, struct broker_options *options, struct buf *messages);
 
 extern const char cmdline_help[];

@@ -18,7 +18,7 @@ struct reference {
     struct str key;
 };
 
-/* What is looked up for a reference; `value` is on the heap. */
+/* Looks up the value of a reference. The caller frees *ret_value. */
 typedef enum pst_status (*provider_fn)(const struct config_providers *providers,
                                        const struct reference *reference, char **ret_value,
                                        struct buf *reason);
@@ -41,7 +41,7 @@ static enum pst_status refuse_reference(const struct reference *reference, const
     return PST_INVALID;
 }
 
-/* The real path, if the provider may read it; NULL otherwise. */
+/* Returns the real path, or NULL if it does not exist or the provider may not read it. */
 static char *permitted_path(const struct config_providers *providers, const struct reference *reference)
 {
     const char *allowed = provider_setting(providers, reference->provider, "param.allowed.paths");
@@ -83,7 +83,7 @@ static enum pst_status take_value(void *arg, const char *key, const char *value,
     (void)line;
     if (!str_equal_text(search->key, key))
         return PST_OK;
-    free(search->value); /* the last one counts */
+    free(search->value); /* the last occurrence wins */
     search->value = strdup(value);
     return search->value == NULL ? PST_NOMEM : PST_OK;
 }
@@ -142,7 +142,7 @@ static enum pst_status get_from_dir(const struct config_providers *providers,
     free(path);
     if (status != PST_OK)
         return status;
-    if (length > 0 && (*ret_value)[length - 1] == '\n') /* an editor's: no password has it */
+    if (length > 0 && (*ret_value)[length - 1] == '\n') /* editors add it; no password ends in one */
         (*ret_value)[--length] = '\0';
     if (length > 0 && (*ret_value)[length - 1] == '\r')
         (*ret_value)[--length] = '\0';
@@ -177,7 +177,7 @@ static enum pst_status get_from_environment(const struct config_providers *provi
 }
 
 static const struct {
-    const char *name; /* without settings */
+    const char *name; /* used if config.providers is not set */
     const char *class_name;
     provider_fn get;
 } kinds[] = {
@@ -187,7 +187,7 @@ static const struct {
 };
 #define KIND_COUNT (sizeof kinds / sizeof kinds[0])
 
-/* *ret NULL: there is no such provider, and the text stays as it is. */
+/* Sets *ret to NULL if there is no such provider; the string then stays as it is. */
 static enum pst_status find_provider(const struct config_providers *providers,
                                      const struct reference *reference, provider_fn *ret, struct buf *reason)
 {
@@ -216,7 +216,7 @@ static enum pst_status find_provider(const struct config_providers *providers,
 
 /* ---- references ---- */
 
-/* ${PROVIDER:[PATH:]KEY}.  False: `text` does not begin with one. */
+/* Parses ${PROVIDER:[PATH:]KEY}. Returns false if `text` does not begin with a reference. */
 static bool read_reference(struct str text, struct reference *ret)
 {
     const char *end =

@@ -1,11 +1,12 @@
-/* References to values that are kept elsewhere, as Kafka's config providers resolve them:
+/* Resolves references to values that are stored elsewhere, as Kafka's config providers do:
  *
- *     ${file:PATH:KEY}    a key of a properties file
- *     ${dir:PATH:FILE}    a whole file, without the end of its last line
- *     ${env:NAME}         a variable of the environment
+ *    ${file:PATH:KEY}    a key of a properties file
+ *    ${dir:PATH:FILE}    a whole file, without its final line break
+ *    ${env:NAME}         an environment variable
  *
- * Where "config.providers" is set, only the providers it names are there, under the names it gives them, and
- * with their restrictions (allowed.paths, allowlist.pattern).  What names no provider is no reference. */
+ * If "config.providers" is set, only the providers that it lists exist, under the names that it gives them
+ * and with their restrictions (allowed.paths, allowlist.pattern). A ${...} that names no provider is left
+ * as it is. */
 #ifndef PENSTOCK_BROKER_OPTIONS_CONFIG_PROVIDERS_H
 #define PENSTOCK_BROKER_OPTIONS_CONFIG_PROVIDERS_H
 
@@ -18,14 +19,14 @@
 #define CONFIG_PROVIDERS_KEY "config.providers"
 
 struct config_providers {
-    const char *(*get)(const void *arg, const char *key); /* a setting "config.providers..."; NULL: not set */
+    /* Returns a "config.providers..." setting, or NULL if it is not set. */
+    const char *(*get)(const void *arg, const char *key);
     const void *arg;
 };
 
-/* Appends the text with the values in the place of the references to `out`; *ret_found: whether there was
- * any.  Reads files.  PST_INVALID, PST_NOMEM: `reason` says which reference cannot be resolved, never a
- * value.
- */
+/* Appends `text` to `out` with each reference replaced by its value, and sets *ret_found if there was a
+ * reference. Reads files. On PST_INVALID or PST_NOMEM, `reason` names the reference that cannot be
+ * resolved, and never contains a value. */
 MUST_CHECK enum pst_status config_providers_resolve(const struct config_providers *providers, struct str text,
                                                     struct buf *out, bool *ret_found, struct buf *reason);
 

@@ -143,7 +143,7 @@ static const struct special_name *find_special_name(const char *name)
     return NULL;
 }
 
-/* NULL: the name has neither prefix. */
+/* Returns NULL if the name has neither prefix. */
 static const char *without_prefix(const char *name)
 {
     if (name_begins_with(name, BITNAMI_PREFIX))
@@ -175,7 +175,7 @@ const char *environment_key(struct environment *environment, const char *name)
     return key;
 }
 
-/* Whether the text begins with `word` and a dot, where any of "._-" matches any other. */
+/* Whether `text` begins with `word` and a dot, where any of "._-" matches any other. */
 static bool begins_loosely(const char *text, struct str word)
 {
     for (size_t i = 0; i < word.length; i++) {
@@ -186,8 +186,9 @@ static bool begins_loosely(const char *text, struct str word)
     return word.length > 0 && text[word.length] == '.';
 }
 
-/* Rewrites the beginning of the text as the longest name in `list` ("NAME" or "NAME:...") that it matches
- * loosely and that leaves an option behind it.  Returns the text after that name and its dot. */
+/* Finds the longest name in `list` ("NAME" or "NAME:...") that loosely matches the start of `text` and is
+ * followed by an option key, and writes that spelling into `text`. Returns the rest after the name and its
+ * dot. */
 static char *respell(char *text, const char *list)
 {
     struct str best = STR_LITERAL("");
@@ -212,8 +213,7 @@ static char *respell(char *text, const char *list)
 }
 
 /* Users write the listener SASL_SSL and the mechanism SCRAM-SHA-512 with single underscores, which Kafka's
- * rule turns into dots.  Such a setting would belong to no listener, and what it should close would stay
- * open. */
+ * rule turns into dots. Such a setting would match no listener, so a restriction in it would be lost. */
 static const char *respell_listener_key(struct environment *environment, const char *key)
 {
     const struct broker_options *options = environment->options;
@@ -241,7 +241,7 @@ static bool is_meaningful(struct environment *environment, const char *name)
             options_find_base(environment_key(environment, without_prefix(name))) != NULL);
 }
 
-/* NAME_FILE=PATH stands for NAME with the content of that file, and wins over NAME itself. */
+/* NAME_FILE=PATH sets NAME to the content of that file, and overrides NAME itself. */
 static void read_variables_in_files(struct environment *environment)
 {
     for (size_t i = 0; i < environment->count; i++) {
@@ -356,7 +356,7 @@ static void read_setting_variable(struct environment *environment, const struct 
     const char *plain = environment_get(environment, environment_text(environment, PREFIX "%s", name));
 
     if (name_begins_with(variable->value, "tcp://") && fnmatch("*_PORT", variable->name, 0) == 0)
-        return; /* Kubernetes has set it */
+        return; /* set by Kubernetes */
     if (environment->is_bitnami && strcmp(variable->name, "KAFKA_LOG_DIR") == 0) {
         buf_append_text(environment->messages,
                         "note: KAFKA_LOG_DIR has no effect: beside Bitnami's variables it "
@@ -413,7 +413,8 @@ enum pst_status environment_complete(struct environment *environment)
     struct listener_addresses listeners;
 
     environment_apply_defaults(environment);
-    if (listeners_with_controllers(environment->options, &listeners)) { /* or else options_check says why */
+    /* options_check reports invalid listeners */
+    if (listeners_with_controllers(environment->options, &listeners)) {
         environment_apply_bitnami(environment, &listeners);
         environment_check_java(environment, &listeners);
     }

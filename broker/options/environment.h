@@ -10,13 +10,14 @@
 
 struct environment;
 
-/* `variables` are NAME=VALUE, ended by NULL.  Borrows all three arguments.  NULL: out of memory.
+/* `variables` is a NULL-terminated array of NAME=VALUE. Borrows all three arguments. Returns NULL if out
+ * of memory.
  *
- * The image sets PENSTOCK_IMAGE_ROOT=/.  Without that variable nothing looks for mounted files or volumes;
- * with it, the paths of the images are relative to its value. */
+ * The image sets PENSTOCK_IMAGE_ROOT=/. Without that variable the broker looks for no mounted files or
+ * volumes; with it, the images' paths are relative to its value. */
 struct environment *environment_new(char *const *variables, struct broker_options *options,
                                     struct buf *messages);
-void environment_free(struct environment *environment); /* NULL is fine */
+void environment_free(struct environment *environment); /* accepts NULL */
 
 /* Reads the server.properties that are mounted where the images look for one. */
 MUST_CHECK enum pst_status environment_read_files(struct environment *environment);

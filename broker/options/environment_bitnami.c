@@ -1,5 +1,4 @@
-/* What the start script of Bitnami's image makes of its own variables: users, certificates and defaults.
- *
+/* Interprets Bitnami's variables as the start script of its image does: users, certificates and defaults.
  * Bitnami's published default passwords are left out on purpose. */
 #include "broker/options/environment_internal.h"
 
@@ -15,7 +14,7 @@
 #define SEPARATORS     ",; \t\r\n"
 #define TEXT_BYTES_MAX (1u << 20)
 
-/* A file in either of Bitnami's two configuration folders; NULL: there is none. */
+/* Returns the path of a file in either of Bitnami's two configuration folders, or NULL if there is none. */
 static const char *find_mounted(struct environment *environment, const char *name)
 {
     const char *mounted = environment_get(environment, "KAFKA_MOUNTED_CONF_DIR");
@@ -47,7 +46,8 @@ static void set_of_listener_by_default(struct environment *environment, const ch
 
 /* ---- certificates ---- */
 
-/* A reference keeps the file's name, so that the broker can notice a renewal. */
+/* Prefers a ${dir:...} reference to the file's content, so that the broker reloads the file when it
+ * changes. */
 static void set_pem(struct environment *environment, const char *key, const char *path)
 {
     const char *slash = path == NULL ? NULL : strrchr(path, '/');
@@ -161,7 +161,7 @@ static bool next_list_word(const char **rest, struct str *ret)
     return ret->length > 0;
 }
 
-/* `text`, followed by the JAAS option PREFIXNAME="VALUE". */
+/* Returns `text` followed by the JAAS option PREFIXNAME="VALUE". */
 static const char *with_option(struct environment *environment, const char *text, const char *prefix,
                                struct str name, struct str value)
 {
@@ -216,10 +216,10 @@ static struct bitnami_users read_clients(struct environment *environment)
     }
 }
 
-/* The account with which this broker logs in at a listener of other nodes. */
+/* The credentials with which this broker authenticates to a listener of other nodes. */
 struct node_account {
     const char *user;
-    const char *password; /* NULL: there is no such account */
+    const char *password; /* NULL if there are no credentials */
 };
 
 static struct node_account find_node_account(struct environment *environment, const char *listener)
@@ -336,7 +336,7 @@ static void apply_sasl(struct environment *environment, const struct listener_ad
                                                "SASL, so clients need no password\n");
 }
 
-/* ---- all ---- */
+/* ---- entry point ---- */
 
 static void check_plaintext_allowed(struct environment *environment, const struct listener_address *listener)
 {

@@ -87,10 +87,11 @@ static bool is_mount_point(struct environment *environment, const char *path)
     if (statx(AT_FDCWD, path, 0, 0, &extended) == 0 && (extended.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0)
         return true;
     return stat(path, &here) == 0 && stat(environment_text(environment, "%s/..", path), &parent) == 0 &&
-           here.st_dev != parent.st_dev; /* before Linux 5.8 */
+           here.st_dev != parent.st_dev; /* for Linux before 5.8 */
 }
 
-/* The image's own directory is an anonymous volume unless the user mounts one, so a volume elsewhere wins. */
+/* The image's own directory is an anonymous volume unless the user mounts one, so a volume elsewhere is
+ * preferred. */
 static const char *choose_log_dir(struct environment *environment, const char *own)
 {
     if (has_data(environment, own))
@@ -190,8 +191,8 @@ static bool parse_quietly(const char *text, struct listener_addresses *ret)
     return parsed;
 }
 
-/* A user who advertises only the image's listener, with another port, publishes either that port (as Apache's
- * image expects) or the image's own.  Both work. */
+/* A user who advertises only the image's listener, with another port, publishes either that port (as
+ * Apache's image expects) or the image's own. The broker listens on both. */
 static void listen_on_both_ports(struct environment *environment, const struct listener_address *own,
                                  const struct listener_address *advertised)
 {
@@ -226,7 +227,7 @@ static bool is_unrestricted(const struct broker_options *options, const char *li
     return plain && options->listener_setting_count == 0;
 }
 
-/* As Apache's and Confluent's images do: the advertised names and ports, on all addresses. */
+/* Listens on the advertised names and ports, on all addresses, as Apache's and Confluent's images do. */
 static void derive_listeners(struct environment *environment, const char *own_text)
 {
     const struct broker_options *options = environment->options;
@@ -240,7 +241,7 @@ static void derive_listeners(struct environment *environment, const char *own_te
     }
     if (advertised.count == 1 && strcmp(advertised.at[0].name, own.at[0].name) == 0) {
         if (advertised.at[0].port == own.at[0].port ||
-            advertised.at[0].port < 1024) { /* it takes root to bind */
+            advertised.at[0].port < 1024) { /* only root can bind it */
             environment_set(environment, "listeners", own_text, WHERE);
             return;
         }
@@ -255,7 +256,8 @@ static void derive_listeners(struct environment *environment, const char *own_te
     environment_set(environment, "listeners", text, WHERE);
 }
 
-/* The image's host applies to the listener of the same name, if that listens on all addresses. */
+/* Advertises the image's default host for the listener of the same name, if that listener is bound to all
+ * addresses. */
 static void derive_advertised(struct environment *environment, const char *own_text)
 {
     struct listener_addresses listeners;
@@ -273,7 +275,7 @@ static void derive_advertised(struct environment *environment, const char *own_t
     }
 }
 
-/* ---- all ---- */
+/* ---- entry point ---- */
 
 void environment_apply_defaults(struct environment *environment)
 {

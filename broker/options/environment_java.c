@@ -40,7 +40,7 @@ struct java_option {
     const char *value;
 };
 
-/* Takes the next word off *rest.  Quotes keep blanks within a word, and are dropped. */
+/* Takes the next word from *rest. Quotes keep spaces within a word, and are removed. */
 static bool next_java_option(struct environment *environment, const char **rest, struct java_option *ret)
 {
     const char *start = *rest + strspn(*rest, " \t\r\n");
@@ -111,7 +111,7 @@ static void check_java_variable(struct environment *environment, const struct va
     }
 }
 
-/* A SASL listener may fetch its token keys over TLS. */
+/* SASL listeners count too, because they may fetch their JWKS over TLS. */
 void environment_check_java(struct environment *environment, const struct listener_addresses *listeners)
 {
     bool is_secured = false;

@@ -65,8 +65,7 @@ static enum pst_status set_module(struct jaas_use *use, const char *listener, co
     return status;
 }
 
-/* Java replaces ${name} with a system property.  Taken literally, it would be a password that anybody can
- * guess. */
+/* Java replaces ${name} with a system property. Taken literally, it would be an easily guessed password. */
 static bool has_placeholder(const struct jaas_module *module)
 {
     for (size_t i = 0; i < module->option_count; i++) {

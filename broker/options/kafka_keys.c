@@ -66,7 +66,7 @@ enum pst_status kafka_key_report(const struct kafka_key *row, const char *key, s
         return PST_OK;
     }
     if (!kafka_key_refuses(row, value))
-        return PST_OK; /* it asks for what Penstock does */
+        return PST_OK; /* the value describes what Penstock does anyway */
     if (row->condition != KAFKA_KEY_ALWAYS) {
         buf_printf(
             messages, "warning: %s: %s has no effect: %s\n", where, key,

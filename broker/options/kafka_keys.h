@@ -1,6 +1,6 @@
-/* What happens to a setting of Kafka's that Penstock does not obey; kafka_keys.def is the table.
+/* Decides what happens to a Kafka setting that Penstock does not obey; kafka_keys.def is the table.
  *
- * The broker never drops a setting that restricts clients or protects data: it refuses to start instead.
+ * The broker never ignores a setting that restricts clients or protects data: it refuses to start instead.
  * Threads: any. */
 #ifndef PENSTOCK_BROKER_OPTIONS_KAFKA_KEYS_H
 #define PENSTOCK_BROKER_OPTIONS_KAFKA_KEYS_H
@@ -23,23 +23,23 @@ enum kafka_key_condition {
 struct kafka_key {
     const char *pattern;
     enum kafka_key_verdict verdict;
-    const char *allowed; /* KAFKA_KEY_REFUSE: the harmless values, separated by commas */
+    const char *allowed; /* for KAFKA_KEY_REFUSE: the harmless values, separated by commas */
     const char *reason;
     enum kafka_key_condition condition;
 };
 
-/* `key` is without "listener.name.LISTENER.".  NULL: the table has no row for it. */
+/* `key` has no "listener.name.LISTENER." prefix. Returns NULL if no row matches. */
 const struct kafka_key *kafka_key_find(const char *key);
 bool kafka_key_refuses(const struct kafka_key *row, struct str value);
-/* Appends one line about the setting `key`=`value`, which `row` matches.  `where` is "file:12" or the like.
- * PST_INVALID: the line is an error, and the broker must not start. */
+/* Appends a message about the setting `key`=`value`, which `row` matches. `where` is "file:12" or similar.
+ * Returns PST_INVALID if the message is an error, and the broker must not start. */
 MUST_CHECK enum pst_status kafka_key_report(const struct kafka_key *row, const char *key, struct str value,
                                             const char *where, struct buf *messages);
 /* Appends "key=value: reason" for a setting that `row` refuses. */
 void kafka_key_explain_refusal(const struct kafka_key *row, const char *key, struct str value,
                                struct buf *out);
 
-/* Whether AlterConfigs must reject a key that is no option. */
+/* Whether AlterConfigs must reject this key, which is not one of Penstock's options. */
 bool kafka_key_is_static(const char *key);
 
 #endif

@@ -17,7 +17,7 @@ void listener_key(const char *listener, const char *mechanism, const char *key, 
     buf_append_text(out, key);
 }
 
-/* NULL: the listener does not have the setting of its own. */
+/* Returns NULL if the listener does not override the setting. */
 static const struct listener_setting *find_own(const struct broker_options *options, const char *listener,
                                                const char *mechanism, const char *key)
 {

@@ -9,9 +9,9 @@
 
 #define REASON_BYTES_MAX 4096
 
-/* ---- how clients log in ---- */
+/* ---- authentication ---- */
 
-/* One node logs in nowhere, so that only what is set can be wrong. */
+/* A standalone broker authenticates to no other broker, so only an explicit setting can be wrong. */
 static enum pst_status check_inter_broker_mechanism(const struct broker_options *options,
                                                     const struct listener_addresses *listeners,
                                                     struct buf *reason)
@@ -42,9 +42,9 @@ static enum pst_status check_delay(const struct broker_options *options, struct 
                           options->connections_max_idle_ms);
 }
 
-/* ---- how many may connect ---- */
+/* ---- connection limits ---- */
 
-/* HOST:NUMBER */
+/* Whether the entry has the form HOST:NUMBER. */
 static bool is_override(struct str entry)
 {
     const char *colon = memrchr(entry.at, ':', entry.length);
@@ -77,7 +77,7 @@ static enum pst_status check_connections(const struct broker_options *options, s
     return PST_OK;
 }
 
-/* ---- all ---- */
+/* ---- entry points ---- */
 
 /* The connection to a cluster's controllers counts as a listener. */
 static bool any_listener_uses_tls(const struct broker_options *options,
@@ -109,7 +109,7 @@ enum pst_status listener_rules_check(const struct broker_options *options,
     return status == PST_OK ? check_inter_broker_mechanism(options, listeners, reason) : status;
 }
 
-/* Whether the key, from the listener's name on, is about a listener there is: "inside.ssl.client.auth". */
+/* Whether `key`, which starts at the listener name ("inside.ssl.client.auth"), belongs to this listener. */
 static bool is_about(const char *key, const struct listener_address *listener, const struct option_row *row)
 {
     size_t length = strlen(listener->name);
@@ -126,7 +126,8 @@ static bool is_about(const char *key, const struct listener_address *listener, c
            ((row->flags & PER_MECHANISM) == PER_MECHANISM && memchr(rest, '.', before - length - 2) == NULL);
 }
 
-/* Kafka passes over them in silence, and what they were to close stays open. */
+/* Warns of settings for listeners that do not exist. Kafka ignores them silently, so a restriction in them
+ * is lost. */
 static void warn_of_strangers(const struct broker_options *options,
                               const struct listener_addresses *listeners, struct buf *messages)
 {
@@ -199,7 +200,7 @@ static void warn_of_open_listener(const struct broker_options *options,
                    "everything%s. docs/secure-a-broker.md says how to change that\n",
                    listeners->at[i].name,
                    everything ? "" : " that has no ACL, because allow.everyone.if.no.acl.found is true");
-        return; /* one line is read, ten are not */
+        return; /* one warning is more likely to be read than ten */
     }
 }
 

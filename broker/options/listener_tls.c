@@ -37,7 +37,7 @@ static const char **text_at(const struct tls_settings *settings, size_t i)
     return (const char **)((uintptr_t)settings + texts[i].offset);
 }
 
-/* NULL: the listener does not have the setting of its own. */
+/* Returns NULL if the listener does not override the setting. */
 static const struct listener_setting *find_own_setting(const struct broker_options *options,
                                                        const char *listener, const char *name)
 {
@@ -49,8 +49,8 @@ static const struct listener_setting *find_own_setting(const struct broker_optio
     return options_find_listener_setting(options, str_of(key));
 }
 
-/* With SASL the setting that is for all listeners does not count, as in Kafka: certificates are not what
- * clients log in with there. */
+/* As in Kafka, a SASL_SSL listener ignores the unprefixed ssl.client.auth, because its clients
+ * authenticate with SASL. */
 static enum pst_status read_client_auth(const struct broker_options *options,
                                         const struct listener_address *listener, enum tls_client_auth *ret,
                                         struct buf *reason)
@@ -74,7 +74,7 @@ static enum pst_status read_client_auth(const struct broker_options *options,
 
 /* ---- copies ---- */
 
-/* False: out of memory. */
+/* Returns false if out of memory. */
 static bool keep_text(struct listener_tls *tls, size_t i, const char *text, const char *reference)
 {
     *text_at(&tls->settings, i) = strdup(text);

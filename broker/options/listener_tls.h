@@ -1,7 +1,8 @@
-/* A copy of a listener's TLS settings, with the state of the files behind them.  Comparing two copies tells
- * whether a context has to be made anew.
+/* A copy of a listener's TLS settings, with the state of the files that they name. Comparing two copies
+ * shows whether the TLS context must be rebuilt.
  *
- * Thread: its owner; listener_tls_read: control, or the one that starts the broker. */
+ * Threads: a copy belongs to one thread at a time. listener_tls_read runs on the control thread or the
+ * startup thread. */
 #ifndef PENSTOCK_BROKER_OPTIONS_LISTENER_TLS_H
 #define PENSTOCK_BROKER_OPTIONS_LISTENER_TLS_H
 
@@ -11,7 +12,7 @@
 
 #include <stdint.h>
 
-/* All zero: there is no such file. */
+/* All fields are zero if the file does not exist. */
 struct file_look {
     uint64_t device;
     uint64_t inode;
@@ -23,22 +24,23 @@ struct file_look {
 #define LISTENER_TLS_FILES 3  /* key store, trust store, CRLs */
 
 struct listener_tls {
-    struct tls_settings settings;         /* owns its texts */
-    char *references[LISTENER_TLS_TEXTS]; /* "${dir:...}" as it was written; NULL: the text is plain */
-    struct written_text *providers;       /* the settings "config.providers..." */
+    struct tls_settings settings;         /* owns its strings */
+    char *references[LISTENER_TLS_TEXTS]; /* "${dir:...}" as it was written; NULL for a literal value */
+    struct written_text *providers;       /* the "config.providers..." settings */
     unsigned provider_count;
-    bool any_subject; /* a new certificate may have another one */
+    bool any_subject; /* a new certificate may have a different subject */
     bool any_hosts;
     struct file_look files[LISTENER_TLS_FILES];
 };
 
-/* `server`: for the listener itself; otherwise for connections to other nodes' listeners of that name.  Call
- * listener_tls_look next.  PST_NOMEM; PST_INVALID: `reason` names the setting. */
+/* Copies the settings for the listener itself if `server` is true, or else for connections to other nodes'
+ * listeners of that name. Call listener_tls_look next. Returns PST_NOMEM, or PST_INVALID with the setting
+ * named in `reason`. */
 MUST_CHECK enum pst_status listener_tls_read(const struct broker_options *options,
                                              const struct listener_address *listener, bool server,
                                              struct listener_tls *ret, struct buf *reason);
-/* Resolves the references of config providers anew and looks at the files.  May block.  PST_NOMEM;
- * PST_INVALID: `reason` names the setting, which is empty then. */
+/* Resolves config provider references again and records the state of the files. May block. Returns
+ * PST_NOMEM, or PST_INVALID with the setting named in `reason`; an unresolved setting is left empty. */
 MUST_CHECK enum pst_status listener_tls_look(struct listener_tls *tls, struct buf *reason);
 /* Makes a copy with the key store of `keys` and everything else of `trust`, and scans the trust store and the
  * CRLs again.  Results as for listener_tls_look; after a failure *ret is empty. */
@@ -47,11 +49,12 @@ MUST_CHECK enum pst_status listener_tls_combine(const struct listener_tls *keys,
                                                 struct buf *reason);
 void listener_tls_free(struct listener_tls *tls);
 MUST_CHECK enum pst_status listener_tls_copy(const struct listener_tls *from,
-                                             struct listener_tls *ret);             /* PST_NOMEM */
-bool listener_tls_same(const struct listener_tls *a, const struct listener_tls *b); /* texts and files */
+                                             struct listener_tls *ret); /* PST_NOMEM */
+/* compares strings and file states */
+bool listener_tls_same(const struct listener_tls *a, const struct listener_tls *b);
 
-/* The listener by whose name this broker connects to controllers, or to other brokers: its name and protocol.
- * PST_INVALID, with the reason appended. */
+/* Finds the name and protocol of the listener through which this broker connects to controllers or to
+ * other brokers. Returns PST_INVALID, with the reason appended. */
 MUST_CHECK enum pst_status listener_of_peers(const struct broker_options *options, bool controllers,
                                              struct listener_address *ret, struct buf *reason);
 

@@ -1,4 +1,4 @@
-/* What the options make of the listeners: which there are, what they speak, and what clients are told. */
+/* Derives the listeners, their security protocols and their advertised addresses from the options. */
 #include "broker/options/listeners.h"
 
 #include <arpa/inet.h>
@@ -9,7 +9,7 @@
 
 #define FAULT_BYTES_MAX 65536
 
-/* ---- which there are ---- */
+/* ---- listeners ---- */
 
 static bool equal_in_any_case(struct str a, const char *b)
 {
@@ -38,7 +38,8 @@ static void leave_out_controllers(const struct broker_options *options, struct l
     listeners->count = kept;
 }
 
-/* Whether nobody can listen on both: the kernel would refuse the second with less to say. */
+/* Whether the two addresses conflict. The kernel would refuse the second one too, with a less helpful
+ * error. */
 static bool have_same_port(const struct listener_address *a, const struct listener_address *b)
 {
     struct in6_addr addresses[2];
@@ -72,7 +73,7 @@ static enum pst_status check_ports(const struct broker_options *options,
     return PST_OK;
 }
 
-/* ---- what they speak ---- */
+/* ---- security protocols ---- */
 
 static const char *const protocol_names[] = {
     [LISTENER_PLAINTEXT] = "PLAINTEXT",
@@ -100,7 +101,7 @@ static bool find_listener_protocol(struct str name, enum listener_protocol *ret)
 
 #define MAP_KEY "listener.security.protocol.map"
 
-/* One entry of the map, NAME:PROTOCOL.  False: it has no protocol there is. */
+/* Parses one NAME:PROTOCOL entry of the map. Returns false if the protocol is missing or unknown. */
 static bool read_mapping(struct str entry, struct str *ret_name, enum listener_protocol *ret)
 {
     const char *colon = memchr(entry.at, ':', entry.length);
@@ -111,8 +112,8 @@ static bool read_mapping(struct str entry, struct str *ret_name, enum listener_p
            find_listener_protocol(option_trim(str_of_bytes(colon + 1, entry.length - length - 1)), ret);
 }
 
-/* Every entry is read, whatever it is about: an error in one would not be seen before its listener is added.
- */
+/* Validates every entry, not only the one for `name`: otherwise an error would stay hidden until its
+ * listener is added. */
 static enum pst_status find_mapping(const struct broker_options *options, const char *name, bool *ret_found,
                                     enum listener_protocol *ret, struct buf *reason)
 {
@@ -220,7 +221,7 @@ bool listeners_with_controllers(const struct broker_options *options, struct lis
     return valid;
 }
 
-/* ---- what clients are told ---- */
+/* ---- advertised addresses ---- */
 
 static int find_listener(const struct listener_addresses *addresses, const char *name)
 {
@@ -231,7 +232,7 @@ static int find_listener(const struct listener_addresses *addresses, const char 
     return -1;
 }
 
-/* "A, B" */
+/* Writes the names as "A, B". */
 static void join_listener_names(const struct listener_addresses *addresses, char *to, size_t room)
 {
     size_t length = 0;
@@ -280,7 +281,7 @@ static enum pst_status check_advertised(const struct broker_options *options,
     return PST_OK;
 }
 
-/* ---- other brokers ---- */
+/* ---- the inter-broker listener ---- */
 
 static const char *inter_broker_key(const struct broker_options *options)
 {
@@ -299,7 +300,7 @@ int listeners_find_inter_broker(const struct broker_options *options,
     return find_listener(listeners, listeners_inter_broker_name(options));
 }
 
-/* One node talks to nobody, so that only what is set can be wrong. */
+/* A standalone broker connects to no other broker, so only an explicit setting can be wrong. */
 static enum pst_status check_inter_broker(const struct broker_options *options,
                                           const struct listener_addresses *advertised, struct buf *reason)
 {
@@ -316,7 +317,7 @@ static enum pst_status check_inter_broker(const struct broker_options *options,
     return refuse_name(options, key, options_value(options, row).text, advertised, reason);
 }
 
-/* ---- all ---- */
+/* ---- entry points ---- */
 
 enum pst_status listeners_check(const struct broker_options *options, struct listener_addresses *ret,
                                 struct listener_addresses *ret_advertised, struct buf *reason)
@@ -330,7 +331,7 @@ enum pst_status listeners_check(const struct broker_options *options, struct lis
     return status;
 }
 
-/* The full name, if anything knows it: others may not be able to resolve the short one. */
+/* Prefers the fully qualified name, because other machines may be unable to resolve the short one. */
 static bool name_machine(char *to, size_t room)
 {
     struct addrinfo hints = {.ai_flags = AI_CANONNAME, .ai_socktype = SOCK_STREAM};

@@ -68,7 +68,8 @@ static bool put_word(const struct option_row *row, struct str text, struct buf *
     return true;
 }
 
-/* As it is kept: a list without blanks and empty items.  False: a word it may not be. */
+/* Appends the normalised value: a list loses its spaces and empty items. Returns false if a value is not
+ * allowed. */
 static bool put_text(const struct option_row *row, struct str value, struct buf *out)
 {
     struct str item;
@@ -87,7 +88,7 @@ static bool put_text(const struct option_row *row, struct str value, struct buf 
     return true;
 }
 
-/* PST_INVALID: a word it may not be; PST_NOMEM. */
+/* Returns PST_INVALID if a value is not allowed, or PST_NOMEM. */
 static enum pst_status read_text(const struct option_row *row, struct str value, char **ret)
 {
     struct buf text;

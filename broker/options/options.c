@@ -25,7 +25,7 @@ static const struct option_row rows[] = {
 #define ROW_COUNT (sizeof rows / sizeof rows[0])
 _Static_assert(ROW_COUNT <= 8 * sizeof(((struct broker_options *)NULL)->set), "a bit per row");
 
-/* The same setting in a coarser unit counts while the finer one is not set. */
+/* A setting in a coarser unit applies while the finer one is not set. */
 static const struct {
     const char *key;
     const char *coarser;
@@ -154,7 +154,7 @@ void options_store(struct broker_options *options, const struct option_row *row,
     }
 }
 
-/* False: out of memory. */
+/* Replaces a string value with a copy. Returns false if out of memory. */
 static bool own_text(const struct option_row *row, union option_value *value)
 {
     if (row->type == OPTION_TYPE_STR)
@@ -183,7 +183,7 @@ void options_mark_set(struct broker_options *options, const struct option_row *r
     __atomic_store_n(byte, (uint8_t)(set ? *byte | bit : *byte & ~bit), __ATOMIC_RELAXED);
 }
 
-/* ---- what was written ---- */
+/* ---- settings as they were written ---- */
 
 static struct written_text *find_written(const struct broker_options *options, const char *key)
 {
@@ -294,7 +294,7 @@ enum pst_status options_copy_row(struct broker_options *to, const struct broker_
     union option_value value = options_value(from, row);
 
     if (row->type == OPTION_TYPE_INT)
-        value.number = *(int64_t *)field(from, row); /* its own, not that of a fallback */
+        value.number = *(int64_t *)field(from, row); /* the row's own value, not its fallback's */
     if (!own_text(row, &value))
         return PST_NOMEM;
     options_store(to, row, value);
@@ -302,7 +302,7 @@ enum pst_status options_copy_row(struct broker_options *to, const struct broker_
     return options_keep_written(to, row->key, options_written(from, row->key));
 }
 
-/* ---- what listeners have of their own ---- */
+/* ---- per-listener settings ---- */
 
 static void free_listener_setting(struct listener_setting *setting)
 {
@@ -344,7 +344,7 @@ enum pst_status options_store_of_listener(struct broker_options *options, const 
     return PST_OK;
 }
 
-/* Those with any of the flags; 0: all. */
+/* Removes the settings that have any of `flags`, or all settings if `flags` is 0. */
 static void remove_listener_settings(struct broker_options *options, unsigned flags)
 {
     unsigned kept = 0;
@@ -386,7 +386,7 @@ enum pst_status options_reload_listeners(struct broker_options *to, const struct
     return copy_listener_settings(to, from, RELOADABLE);
 }
 
-/* ---- all ---- */
+/* ---- all options ---- */
 
 void options_free(struct broker_options *options)
 {

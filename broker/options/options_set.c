@@ -1,4 +1,4 @@
-/* Setting options by their keys: from files, the command line, and what clients alter. */
+/* Sets options by key, from files, the command line and altered configs. */
 #include "broker/options/config_providers.h"
 #include "broker/options/kafka_keys.h"
 #include "broker/options/options_internal.h"
@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Older names. */
+/* Older names of options. */
 static const struct {
     const char *key;
     const char *of;
@@ -54,7 +54,7 @@ static unsigned edit_distance(const char *a, const char *b)
     return row[length];
 }
 
-/* The rest of the key after the next dot; NULL: there is none. */
+/* Returns the rest of the key after the next dot, or NULL if there is no dot. */
 static const char *after_dot(const char *key)
 {
     const char *dot = strchr(key, '.');
@@ -62,7 +62,7 @@ static const char *after_dot(const char *key)
     return dot == NULL ? NULL : dot + 1;
 }
 
-/* Where the name of the listener begins; NULL: the key is for all listeners. */
+/* Returns the key from the listener's name on, or NULL if it has no listener prefix. */
 static const char *listener_in(const char *key)
 {
     return strncmp(key, LISTENER_PREFIX, strlen(LISTENER_PREFIX)) == 0 ? key + strlen(LISTENER_PREFIX) : NULL;
@@ -74,7 +74,7 @@ static void warn_unknown(const char *key, const char *where, struct buf *message
     const char *base = listener == NULL ? key : after_dot(listener);
     const char *nearest = NULL;
     const char *nearest_base = key;
-    unsigned best = 6; /* further away is no typing error */
+    unsigned best = 6; /* a larger distance is not a typo */
     unsigned count;
     const struct option_row *rows = options_rows(&count);
 
@@ -95,7 +95,7 @@ static void warn_unknown(const char *key, const char *where, struct buf *message
     buf_put_u8(messages, '\n');
 }
 
-/* The verdict on one of Kafka's keys, which may belong to a listener or a mechanism; NULL: there is none. */
+/* Returns the row of kafka_keys.def for a key, which may have a listener or mechanism prefix, or NULL. */
 static const struct kafka_key *find_verdict(const char *key)
 {
     const struct kafka_key *found = NULL;
@@ -163,7 +163,7 @@ static const char *get_provider_setting(const void *options, const char *key)
     return options_written(options, key);
 }
 
-/* Appends what the text stands for.  *ret_found: it has references. */
+/* Appends `text` with its references resolved, and sets *ret_found if it had any. */
 static enum pst_status resolve(const struct broker_options *options, struct str text, struct buf *out,
                                bool *ret_found, struct buf *reason)
 {
@@ -178,7 +178,7 @@ static enum pst_status resolve(const struct broker_options *options, struct str 
 
 #define VALUE_BYTES_MAX (4u << 20)
 
-/* `key`: under which the value is kept. */
+/* `key` is the name under which the value is stored. */
 static enum pst_status read_setting(struct broker_options *options, const struct option_row *row,
                                     const char *key, const struct option_source *source,
                                     union option_value *ret, struct buf *messages)
@@ -234,7 +234,7 @@ static enum pst_status set_row(struct broker_options *options, const struct opti
     return PST_OK;
 }
 
-/* The row that a key of a listener is about; NULL: none. */
+/* Returns the row of a per-listener key, or NULL. */
 static const struct option_row *row_of_listener_key(const char *listener, bool *ret_mechanism)
 {
     const struct option_row *row = NULL;
@@ -276,7 +276,7 @@ const struct option_row *options_find_base(const char *key)
     return listener == NULL ? options_find(key) : row_of_listener_key(listener, &has_mechanism);
 }
 
-/* An older name yields to the current one, but overrides an earlier use of itself. */
+/* A synonym is ignored if the current name is set, but overrides an earlier use of itself. */
 static enum pst_status set_by_synonym(struct broker_options *options, size_t index,
                                       const struct option_source *source, struct buf *messages)
 {
@@ -331,7 +331,7 @@ struct loading {
     bool failed;
 };
 
-/* Before the rest, whose references need them. */
+/* Provider settings are loaded first, because references in the other lines need them. */
 static enum pst_status load_provider_setting(void *arg, const char *key, const char *value, unsigned line)
 {
     const struct loading *loading = arg;

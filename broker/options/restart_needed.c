@@ -21,8 +21,8 @@ static bool values_differ(const struct option_row *row, union option_value a, un
     }
 }
 
-/* The settings of listeners and config providers that `a` has and `b` lacks; with `changed` also those that
- * have another value there. */
+/* Appends the listener and config provider settings that `a` has and `b` lacks. With `changed`, also
+ * appends the ones whose values differ. */
 static void append_missing_keys(const struct broker_options *a, const struct broker_options *b, bool changed,
                                 struct buf *keys)
 {

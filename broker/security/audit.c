@@ -14,7 +14,7 @@
 #define REPEAT_S          60
 #define LINE_COST_US      ((int64_t)1000000 / LOGGER_LINES_PER_SECOND)
 
-/* ---- clients' text ---- */
+/* ---- client-supplied strings ---- */
 
 /* The number of bytes at the start of `text` that need escaping; a C1 control character has two. */
 static size_t unsafe_length(struct str text)
@@ -101,7 +101,7 @@ void audit_login_refused(const char *peer, const char *mechanism, struct str use
                  audit_escape(user, &escaped_user), audit_escape(reason, &escaped_reason));
 }
 
-/* A refusal that was logged.  When another one takes its slot, the next of either kind is logged. */
+/* A cause that was logged. If another cause takes its slot, the next occurrence of either is logged. */
 static struct logged_cause {
     _Atomic uint64_t id;
     _Atomic uint64_t generation;

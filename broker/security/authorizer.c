@@ -1,6 +1,6 @@
 #include "broker/security/authorizer.h"
 
-/* As Kafka's AclEntry.supportedOperations has them. */
+/* Matches Kafka's AclEntry.supportedOperations. */
 static uint32_t supported_operations(enum acl_resource resource)
 {
     switch (resource) {

@@ -1,4 +1,4 @@
-/* Who may do what: what principals ask for, and the one decision about it.
+/* The authorizer interface: decides whether a principal may perform an operation on a resource.
  *
  * Threads: any. */
 #ifndef PENSTOCK_BROKER_SECURITY_AUTHORIZER_H
@@ -10,23 +10,23 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Decides; embedded by whoever knows the rules.  Must not block. */
+/* An implementation embeds this struct. Its functions must not block. */
 struct authorizer {
     bool (*allows)(const struct authorizer *authorizer, const struct principal *principal,
                    enum acl_operation operation, enum acl_resource resource, struct str name);
-    /* All that is allowed at once, as ACL_BITs.  NULL: `allows` is asked for one after the other. */
+    /* Returns all allowed operations as ACL_BITs. If NULL, `allows` is called for each operation. */
     uint32_t (*operations)(const struct authorizer *authorizer, const struct principal *principal,
                            enum acl_resource resource, struct str name);
-    /* On one resource at least, whichever it is.  NULL: nothing is. */
+    /* Whether the operation is allowed on at least one resource of this type. If NULL, it never is. */
     bool (*allows_any)(const struct authorizer *authorizer, const struct principal *principal,
                        enum acl_operation operation, enum acl_resource resource);
-    /* NULL: there is no audit log. */
+    /* NULL if denials are not logged. */
     void (*audit)(const struct authorizer *authorizer, int16_t api_key, const struct principal *principal,
                   enum acl_operation operation, enum acl_resource resource, struct str name);
 };
 
-/* Without an authorizer (NULL) everybody may do everything.  Leaves no trace: for what is left out of an
- * answer, and for permissions that another one can stand in for. */
+/* A NULL authorizer allows everything. Does not log a denial, so it suits resources that are filtered out
+ * of a response, and permissions that have an alternative. */
 static inline bool authorize(const struct authorizer *authorizer, const struct principal *principal,
                              enum acl_operation operation, enum acl_resource resource, struct str name)
 {
@@ -34,7 +34,8 @@ static inline bool authorize(const struct authorizer *authorizer, const struct p
            authorizer->allows(authorizer, principal, operation, resource, name);
 }
 
-/* Whether there may be a resource with this permission: WRITE on any topic is enough for a producer id. */
+/* Whether the operation may be allowed on some resource of this type. For example, WRITE on any topic is
+ * enough to get a producer id. */
 static inline bool authorize_any(const struct authorizer *authorizer, const struct principal *principal,
                                  enum acl_operation operation, enum acl_resource resource)
 {
@@ -42,7 +43,8 @@ static inline bool authorize_any(const struct authorizer *authorizer, const stru
                                   authorizer->allows_any(authorizer, principal, operation, resource));
 }
 
-/* Logs that a request was refused for want of this permission.  `name` null: no resource gave it. */
+/* Logs that a request was denied because it lacks this permission. A null `name` means that no resource
+ * granted it. */
 static inline void authorizer_audit(const struct authorizer *authorizer, int16_t api_key,
                                     const struct principal *principal, enum acl_operation operation,
                                     enum acl_resource resource, struct str name)
@@ -51,8 +53,8 @@ static inline void authorizer_audit(const struct authorizer *authorizer, int16_t
         authorizer->audit(authorizer, api_key, principal, operation, resource, name);
 }
 
-/* What clients are told as "authorized operations": bit n is the operation of code n, for those that make
- * sense for the resource.  0 for a principal that may not even describe it. */
+/* Returns the "authorized operations" field of a response: bit n is set if the operation with code n is
+ * allowed and applies to the resource type. Returns 0 if the principal may not describe the resource. */
 int32_t authorized_operations(const struct authorizer *authorizer, const struct principal *principal,
                               enum acl_resource resource, struct str name);
 

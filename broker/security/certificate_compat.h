@@ -1,4 +1,4 @@
-/* May one certificate take the place of another while clients are being served?  Threads: any. */
+/* Checks whether a certificate may replace another while the broker runs. Threads: any. */
 #ifndef PENSTOCK_BROKER_SECURITY_CERTIFICATE_COMPAT_H
 #define PENSTOCK_BROKER_SECURITY_CERTIFICATE_COMPAT_H
 
@@ -8,8 +8,8 @@
 #include <openssl/x509.h>
 #include <stdbool.h>
 
-/* As Kafka: the new one must have the same subject, but for case, and at least the old one's names.
- * PST_INVALID: `reason` says what differs. */
+/* As in Kafka, the new certificate must have the same subject, ignoring case, and all of the old one's
+ * subject alternative names. Returns PST_INVALID, with the difference in `reason`. */
 MUST_CHECK enum pst_status successor_check(const X509 *old, const X509 *fresh, bool any_subject,
                                            bool any_hosts, struct buf *reason);
 

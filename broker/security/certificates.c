@@ -26,32 +26,32 @@ struct tls_endpoint {
     struct listener_address address;
     bool outgoing;
     bool between_brokers;
-    struct principal_rules *rules; /* of a listener */
-    struct listener_tls in_use;    /* what the context was made of; lock: renewing */
-    struct listener_tls last_seen; /* what the watch follows, even if it was refused; lock: renewing */
-    struct tls_context *context;   /* NULL: no TLS; written under both locks */
+    struct principal_rules *rules; /* listeners only */
+    struct listener_tls in_use;    /* the source of `context`; lock: reloading */
+    struct listener_tls last_seen; /* what the watch polls, even after a refusal; lock: reloading */
+    struct tls_context *context;   /* NULL without TLS; written under both locks */
     _Atomic bool was_used;         /* some peer has seen the certificate */
-    int64_t warned_us;             /* lock: renewing */
+    int64_t warned_us;             /* lock: reloading */
 };
 
 struct certificates {
     struct tls_endpoint at[ENDPOINTS_MAX];
-    pthread_mutex_t renewing; /* held while stores are read; before `current` */
-    pthread_mutex_t current;  /* held for a moment */
+    pthread_mutex_t renewing; /* held while stores are read; taken before `current` */
+    pthread_mutex_t current;  /* held briefly, to read or swap a context */
     struct worker_job watch;
-    const struct clock *clock; /* of the watch */
-    int64_t looked_us;         /* thread: the one that calls certificates_watch */
+    const struct clock *clock; /* used by the watch */
+    int64_t looked_us;         /* thread: the caller of certificates_watch */
     _Atomic bool looking;
 };
 
-/* ---- what operators are told ---- */
+/* ---- logging ---- */
 
 static struct str reason_or_status(const struct buf *reason, enum pst_status status)
 {
     return reason->length > 0 ? buf_view(reason) : str_of(pst_status_text(status));
 }
 
-/* Negative: the time has passed. */
+/* Returns -1 if the time has passed. */
 static int64_t days_until(int64_t end_s)
 {
     int64_t left_s = end_s - clock_wall_ms(&real_clock) / 1000;
@@ -97,9 +97,9 @@ static void log_certificate(const struct tls_endpoint *endpoint, bool only_warni
     buf_free(&subject);
 }
 
-/* ---- the start ---- */
+/* ---- startup ---- */
 
-/* Takes over the context.  Lock: renewing, or nobody else knows `certificates` yet. */
+/* Takes ownership of the context. The caller holds `reloading`, or has not shared `certificates` yet. */
 static void set_context(struct certificates *certificates, struct tls_endpoint *endpoint,
                         struct tls_context *context)
 {
@@ -290,10 +290,10 @@ enum pst_status certificates_check_expiry(struct certificates *certificates, str
     return check.status;
 }
 
-/* ---- renewal ---- */
+/* ---- reloading ---- */
 
-/* Other brokers may have the old stores still: each side must trust the other's certificate.  One that has
- * expired is trusted by nobody, and has to be replaced all the same. */
+/* Other brokers may still have the old stores, so each side must trust the other's certificate. An expired
+ * certificate is exempt: no store trusts it, yet it has to be replaced. */
 static enum pst_status check_trust(const struct tls_context *old, const struct tls_context *fresh,
                                    struct buf *reason)
 {
@@ -308,7 +308,8 @@ static enum pst_status check_trust(const struct tls_context *old, const struct t
     return status;
 }
 
-/* Makes the context that `next` asks for.  Lock: renewing. */
+/* Builds the context for `next`, and checks that it may replace the current one. The caller holds
+ * `reloading`. */
 static enum pst_status make_successor(const struct tls_endpoint *endpoint, const struct listener_tls *next,
                                       struct tls_context **ret, struct buf *reason)
 {
@@ -347,7 +348,7 @@ static void log_refused_renewal(const struct tls_endpoint *endpoint, enum pst_st
 }
 
 /* After a refused reload, applies the trust store and CRLs of `next` with the old keys, so that a bad key
- * store cannot keep a revoked certificate or a removed CA trusted.  The caller holds `renewing`. */
+ * store cannot keep a revoked certificate or a removed CA trusted.  The caller holds `reloading`. */
 static void renew_trust_only(struct certificates *certificates, struct tls_endpoint *endpoint,
                              const struct listener_tls *next)
 {
@@ -379,8 +380,8 @@ static void renew_trust_only(struct certificates *certificates, struct tls_endpo
     buf_free(&reason);
 }
 
-/* Brings the context in line with `next`, which this takes over.  After a refusal the old context stays, and
- * the watch tries again only when something has changed once more.  Lock: renewing. */
+/* Updates the context to match `next`, and takes ownership of `next`. After a refusal the old key stays in
+ * use, and the watch retries only when something changes again. The caller holds `reloading`. */
 static void renew_endpoint(struct certificates *certificates, struct tls_endpoint *endpoint,
                            struct listener_tls *next, bool retry)
 {
@@ -413,7 +414,7 @@ static void renew_endpoint(struct certificates *certificates, struct tls_endpoin
     buf_free(&reason);
 }
 
-/* Lock: renewing. */
+/* The caller holds `reloading`. */
 static enum pst_status check_endpoint(const struct tls_endpoint *endpoint,
                                       const struct broker_options *options, struct buf *reason)
 {
@@ -475,7 +476,7 @@ void certificates_renew(struct certificates *certificates, const struct broker_o
 
 /* ---- the watch ---- */
 
-/* Lock: renewing. */
+/* The caller holds `reloading`. */
 static void look_at_endpoint(struct certificates *certificates, struct tls_endpoint *endpoint, int64_t now_us)
 {
     struct listener_tls next;
@@ -483,7 +484,7 @@ static void look_at_endpoint(struct certificates *certificates, struct tls_endpo
     if (listener_tls_copy(&endpoint->last_seen, &next) == PST_OK)
         renew_endpoint(certificates, endpoint, &next, false);
     if (endpoint->warned_us == 0) {
-        endpoint->warned_us = now_us; /* the start has just said it */
+        endpoint->warned_us = now_us; /* startup has just logged it */
     } else if (now_us - endpoint->warned_us > WARN_INTERVAL_US) {
         endpoint->warned_us = now_us;
         log_certificate(endpoint, true);

@@ -34,7 +34,7 @@ static wchar_t take(struct str *text)
     return letter;
 }
 
-/* Most letters have one other form.  A few become two, and a sigma that ends a word has a form of its own. */
+/* Most letters map to one letter. A few map to two, and a sigma at the end of a word has a special form. */
 static void put_changed(wchar_t letter, bool upper, bool ends_word, struct buf *to)
 {
     if (upper && letter == SHARP_S) {
@@ -73,7 +73,7 @@ enum pst_status java_change_case(struct str text, bool upper, struct buf *to)
 
     if (unicode == (locale_t)0)
         return PST_NOT_FOUND;
-    before = uselocale(unicode); /* of this thread */
+    before = uselocale(unicode); /* affects only this thread */
     status = change_letters(text, upper, to);
     uselocale(before);
     freelocale(unicode);

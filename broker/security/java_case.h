@@ -1,4 +1,4 @@
-/* Capital and small letters as Java has them in English.  Threads: any. */
+/* Case conversion as Java does it for the English locale. Threads: any. */
 #ifndef PENSTOCK_BROKER_SECURITY_JAVA_CASE_H
 #define PENSTOCK_BROKER_SECURITY_JAVA_CASE_H
 
@@ -7,9 +7,9 @@
 
 #include <stdbool.h>
 
-/* Appends the text, which must be UTF-8, in capital or else in small letters.  Of the hundred letters whose
- * capital form is several letters only the sharp s has it.  PST_INVALID: it is not; PST_FULL: no room;
- * PST_NOMEM; PST_NOT_FOUND: this system has no locale C.UTF-8, whose tables are used. */
+/* Appends `text` in upper or lower case. About a hundred letters become several letters in upper case;
+ * only the sharp s is converted that way here. Returns PST_INVALID if `text` is not UTF-8, PST_FULL,
+ * PST_NOMEM, or PST_NOT_FOUND if the system lacks the C.UTF-8 locale, whose tables are used. */
 MUST_CHECK enum pst_status java_change_case(struct str text, bool upper, struct buf *to);
 
 #endif

@@ -11,13 +11,13 @@
 
 struct part {
     struct str text;
-    int group; /* -1: the text */
+    int group; /* -1 for a literal, which is in `text` */
 };
 
 struct java_regex {
     pcre2_code *code;
     pcre2_match_context *limits;
-    char *replacement; /* the parts' texts are in it */
+    char *replacement; /* the parts' strings point into it */
     struct part parts[REPLACEMENT_PARTS_MAX];
     unsigned part_count;
     uint32_t groups;
@@ -31,7 +31,8 @@ static bool is_number(char c)
     return c >= '0' && c <= '9';
 }
 
-/* (?i) and (?i:…): the flags that mean the same in both.  `at` is after the question mark. */
+/* Accepts only the flags of (?i) and (?i:…) that mean the same in Java and PCRE2. `at` is after the
+ * question mark. */
 static const char *check_flags(const char *at, const char *end, bool *any_case)
 {
     for (; at < end && strchr("imsdunxxUJ-", *at) != NULL; at++) {
@@ -42,7 +43,7 @@ static const char *check_flags(const char *at, const char *end, bool *any_case)
     return NULL;
 }
 
-/* What PCRE2 would take for something else than Java does.  NULL: nothing. */
+/* Describes the first construct that PCRE2 and Java interpret differently, or returns NULL. */
 static const char *find_difference(struct str pattern, bool *any_case)
 {
     const char *end = pattern.at + pattern.length, *complaint = NULL;
@@ -67,7 +68,7 @@ static const char *find_difference(struct str pattern, bool *any_case)
         } else if (*at == '[') {
             in_class = true;
             at += next == '^';
-            at += at + 1 < end && at[1] == ']'; /* the first one is a character */
+            at += at + 1 < end && at[1] == ']'; /* a leading ] is literal */
         } else if (*at == '(' && next == '?') {
             complaint = check_flags(at + 2, end, any_case);
         }
@@ -75,7 +76,7 @@ static const char *find_difference(struct str pattern, bool *any_case)
     return complaint;
 }
 
-/* Flag i is for the letters of ASCII in Java, and for all letters in PCRE2. */
+/* The flag i covers ASCII letters in Java, but all letters in PCRE2. */
 static bool has_other_letters(struct str pattern)
 {
     for (size_t i = 0; i < pattern.length; i++)
@@ -138,7 +139,7 @@ static enum pst_status add_part(struct java_regex *regex, struct part part, stru
     return PST_OK;
 }
 
-/* Takes as many digits as there are groups for.  -1: none stands for itself. */
+/* Consumes as many digits as still name a group. Returns -1 if even the first digit names none. */
 static int read_group_number(const struct java_regex *regex, const char **at, const char *end)
 {
     const char *digit = *at + 1;
@@ -214,7 +215,7 @@ static enum pst_status compile_replacement(struct java_regex *regex, struct str 
             status = take_reference(regex, &at, end, reason);
             continue;
         }
-        if (*at == '\\') { /* the next character is text, whatever it is */
+        if (*at == '\\') { /* the next character is literal */
             start = ++at;
             at += at < end;
         }
@@ -226,7 +227,7 @@ static enum pst_status compile_replacement(struct java_regex *regex, struct str 
     return status;
 }
 
-/* ---- */
+/* ---- public functions ---- */
 
 enum pst_status java_regex_new(struct str pattern, struct str replacement, struct java_regex **ret,
                                struct buf *reason)
@@ -257,7 +258,8 @@ void java_regex_free(struct java_regex *regex)
     free(regex);
 }
 
-/* Without regard to case PCRE2 takes two more characters for s and k: nobody is to get a name by them. */
+/* Case-insensitive PCRE2 also matches U+017F as s and U+212A as k. A subject must not get a user name
+ * through them. */
 static bool has_false_letters(struct str text)
 {
     return memmem(text.at, text.length, "\xC5\xBF", 2) != NULL ||
@@ -296,7 +298,7 @@ static size_t character_after(struct str text, size_t at)
     return at;
 }
 
-/* An empty match is followed by a character that stays as it is. */
+/* After an empty match, the next character is copied unchanged. */
 static enum pst_status replace_matches(const struct java_regex *regex, struct str text,
                                        pcre2_match_data *data, struct buf *to)
 {

@@ -1,7 +1,7 @@
-/* Java's regular expressions and replacements, by PCRE2, within bounds of time and memory.
+/* Java's regular expressions and replacements, implemented with PCRE2 under time and memory limits.
  *
- * What the two read differently is refused: classes within classes, && in them, flags other than i, m and s.
- * Threads: any. */
+ * Syntax that the two interpret differently is refused: nested classes, && in a class, and flags other
+ * than i, m and s. Threads: any. */
 #ifndef PENSTOCK_BROKER_SECURITY_JAVA_REGEX_H
 #define PENSTOCK_BROKER_SECURITY_JAVA_REGEX_H
 
@@ -10,14 +10,14 @@
 
 struct java_regex;
 
-/* `replacement` as String.replaceAll has it: $1, ${name}, \$.  A number without group stands for itself, as
- * long as there are groups.  PST_INVALID: `reason` says why; PST_NOMEM. */
+/* `replacement` has the syntax of String.replaceAll: $1, ${name}, \$. If the pattern has groups, a $N that
+ * names none of them is literal. Returns PST_INVALID with a `reason`, or PST_NOMEM. */
 MUST_CHECK enum pst_status java_regex_new(struct str pattern, struct str replacement, struct java_regex **ret,
                                           struct buf *reason);
-void java_regex_free(struct java_regex *regex); /* NULL is fine */
+void java_regex_free(struct java_regex *regex); /* accepts NULL */
 
-/* Where all of the text matches, appends it with each match in it replaced.  PST_NOT_FOUND: it does not;
- * PST_FULL: it takes too long to say, or the result has no room; PST_NOMEM. */
+/* If the whole of `text` matches, appends it with each match replaced. Returns PST_NOT_FOUND if it does
+ * not match, PST_FULL if matching exceeds the limits or the result does not fit, or PST_NOMEM. */
 MUST_CHECK enum pst_status java_regex_replace(const struct java_regex *regex, struct str text,
                                               struct buf *to);
 

@@ -1,23 +1,23 @@
-/* On whose behalf requests are served. */
+/* The identity on whose behalf a request is served. */
 #ifndef PENSTOCK_BROKER_SECURITY_PRINCIPAL_H
 #define PENSTOCK_BROKER_SECURITY_PRINCIPAL_H
 
 #include "common/str.h"
 
-/* Never changes once it is made, so any thread may read it.  Counted: a session has a reference, and each of
- * its calls, which may outlive it. */
+/* Immutable, so any thread may read it. Reference-counted: the session holds a reference, and so does each
+ * of its calls, which may outlive the session. */
 struct principal {
     struct str type; /* "User" */
     struct str name;
-    struct str host; /* where it connects from, as permissions have it: "10.0.0.1", "2001:db8:0:0:0:0:0:a" */
-    _Atomic unsigned references; /* 0: static, never freed */
+    struct str host; /* the client's address as ACLs spell it: "10.0.0.1", "2001:db8:0:0:0:0:0:a" */
+    _Atomic unsigned references; /* 0 for a static principal, which is never freed */
 };
 
-extern struct principal principal_anonymous; /* User:ANONYMOUS from nowhere in particular */
+extern struct principal principal_anonymous; /* User:ANONYMOUS without a host */
 
-/* A copy of the texts, with one reference.  NULL: out of memory. */
+/* Copies the strings. Returns a principal with one reference, or NULL if out of memory. */
 struct principal *principal_new(struct str type, struct str name, struct str host);
 struct principal *principal_ref(struct principal *principal);
-void principal_unref(struct principal *principal); /* NULL is fine */
+void principal_unref(struct principal *principal); /* accepts NULL */
 
 #endif

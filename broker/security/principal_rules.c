@@ -8,7 +8,7 @@
 #define RULES_MAX 100u
 
 struct principal_rule {
-    struct java_regex *regex; /* NULL: DEFAULT */
+    struct java_regex *regex; /* NULL for DEFAULT */
     char letters;             /* L, U or 0 */
 };
 
@@ -17,7 +17,7 @@ struct principal_rules {
     unsigned count;
 };
 
-/* ---- reading ---- */
+/* ---- parsing ---- */
 
 static void skip_rule_blanks(struct str *text)
 {
@@ -35,7 +35,7 @@ static bool skip_word(struct str *text, const char *word)
     return true;
 }
 
-/* Up to a slash that has no backslash before it. */
+/* Takes everything up to the first unescaped slash. */
 static bool take_up_to_slash(struct str *text, struct str *ret)
 {
     for (size_t i = 0; i < text->length; i++) {
@@ -68,7 +68,7 @@ static enum pst_status take_rule(struct str *text, struct principal_rule *ret, s
     return java_regex_new(pattern, replacement, &ret->regex, reason);
 }
 
-/* Empty ones are left out, as by Kafka. */
+/* Skips empty rules, as Kafka does. */
 static enum pst_status take_rules(struct principal_rules *rules, struct str text, struct buf *reason)
 {
     for (;;) {

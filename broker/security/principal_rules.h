@@ -1,9 +1,9 @@
-/* ssl.principal.mapping.rules: from the subject of a certificate to a user's name.
+/* Implements ssl.principal.mapping.rules, which map a certificate's subject to a user name:
  *
- *     RULE:regular expression/replacement/L, DEFAULT
+ *    RULE:regular expression/replacement/L, DEFAULT
  *
- * The first rule whose expression matches the whole subject decides; L and U change to small and capital
- * letters; DEFAULT is the subject as it is.  Threads: any. */
+ * The first rule that matches the whole subject applies. L and U convert the result to lower and upper
+ * case. DEFAULT uses the subject unchanged. Threads: any. */
 #ifndef PENSTOCK_BROKER_SECURITY_PRINCIPAL_RULES_H
 #define PENSTOCK_BROKER_SECURITY_PRINCIPAL_RULES_H
 
@@ -12,13 +12,13 @@
 
 struct principal_rules;
 
-/* PST_INVALID: `reason` names the rule; PST_NOMEM. */
+/* Returns PST_INVALID, with the bad rule in `reason`, or PST_NOMEM. */
 MUST_CHECK enum pst_status principal_rules_new(const char *text, struct principal_rules **ret,
                                                struct buf *reason);
-void principal_rules_free(struct principal_rules *rules); /* NULL is fine */
+void principal_rules_free(struct principal_rules *rules); /* accepts NULL */
 
-/* Appends the user's name.  PST_NOT_FOUND: no rule is for this subject, it must not be served; the same holds
- * for PST_FULL (a rule takes too long, or makes a name without end) and PST_NOMEM. */
+/* Appends the user name. Returns PST_NOT_FOUND if no rule matches, PST_FULL if a rule takes too long or
+ * the name does not fit, or PST_NOMEM. In each case the client must be refused. */
 MUST_CHECK enum pst_status principal_rules_apply(const struct principal_rules *rules, struct str subject,
                                                  struct buf *to);
 

@@ -118,8 +118,8 @@ enum pst_status metadata_home_open(struct metadata_home *home, const struct brok
         if (found == NULL && !log_dir_is_offline(dir) && has_metadata(log_dir_path(dir)))
             found = dir;
     }
-    /* Kafka does not run with a metadata log in another of log.dirs, but a Penstock that ignored the setting
-     * did. */
+    /* Kafka refuses to run with the metadata log in another of log.dirs, but earlier versions of Penstock
+     * ignored metadata.log.dir and put the log there. */
     if (found != NULL && wanted[0] != '\0' && found != named)
         LOG_WARN("metadata.dir",
                  "dir=%s reason=\"this directory has the metadata log, and metadata.log.dir is not used\" "

@@ -1,6 +1,6 @@
 /* Finds the directory that holds the metadata log: metadata.log.dir, or one of log.dirs.
  *
- * Threads: the one that starts the broker.  All functions read files. */
+ * Threads: the startup thread. The functions read files. */
 #ifndef PENSTOCK_BROKER_SERVER_METADATA_HOME_H
 #define PENSTOCK_BROKER_SERVER_METADATA_HOME_H
 
@@ -10,22 +10,23 @@
 
 struct metadata_home {
     const struct log_dir *dir;
-    struct log_dir *separate; /* `dir`, if that is not one of log.dirs; owned */
+    struct log_dir *separate; /* owned; equals `dir` if that is not one of log.dirs, else NULL */
     char cluster_id[CLUSTER_ID_LENGTH_MAX + 1];
 };
 
-/* The id for the log directories `dirs` if none of them has one yet: that of metadata.log.dir, or else
- * penstock.cluster.id.  It is valid as long as `home`.  NULL: the log manager finds or makes one. */
+/* Returns the cluster id for the log directories `dirs` if none of them has one yet: that of
+ * metadata.log.dir, or else penstock.cluster.id. The result lives as long as `home`. Returns NULL if the
+ * log manager should find or create the id. */
 const char *metadata_home_cluster_id(struct metadata_home *home, const struct broker_options *options,
                                      const char *const *dirs, unsigned count);
-/* Sets home->dir.  A standalone broker is refused (PST_INVALID) if it has partitions but no metadata log.
- * PST_OFFLINE: the log may be in a directory that has failed.  Other results as log_dir_open and
- * log_dir_adopt. `messages` explains every failure. */
+/* Sets home->dir. Returns PST_INVALID if a standalone broker has partitions but no metadata log,
+ * PST_OFFLINE if the log may be in an offline directory, or the errors of log_dir_open and log_dir_adopt.
+ * `messages` explains every failure. */
 MUST_CHECK enum pst_status metadata_home_open(struct metadata_home *home,
                                               const struct broker_options *options,
                                               const struct log_manager *logs, bool is_standalone,
                                               struct buf *messages);
-/* After the metadata is closed.  A zeroed struct is fine. */
+/* Call it after closing the metadata. Accepts a zeroed struct. */
 void metadata_home_close(struct metadata_home *home);
 
 #endif

@@ -2,11 +2,11 @@
 
 #include <strings.h>
 
-/* Tokens are those of Java's StreamTokenizer, as Kafka sets it up: words; texts in quotes, which may be names
- * as well; numbers, which may be nothing; single characters. */
+/* The tokens are those of Java's StreamTokenizer as Kafka configures it: words, quoted strings (which may
+ * also be names), numbers (which are valid nowhere) and single characters. */
 enum token_kind {
     TOKEN_END,
-    TOKEN_TEXT, /* a word, or what stood in quotes */
+    TOKEN_TEXT, /* a word or a quoted string */
     TOKEN_NUMBER,
     TOKEN_CHARACTER,
 };
@@ -15,8 +15,8 @@ struct jaas_reader {
     struct str left;
     const char *start;
     bool is_file; /* errors name a line */
-    char *to;     /* texts are decoded to here; they never get longer */
-    /* the token */
+    char *to;     /* where strings are decoded to; decoding never makes them longer */
+    /* the current token */
     enum token_kind kind;
     const char *at;
     char character;
@@ -34,7 +34,7 @@ static bool is_word_letter(char c)
            c == '$';
 }
 
-/* '\0': there is none, or it is a NUL, which is a blank. */
+/* Returns '\0' at the end of the input. A real NUL counts as whitespace. */
 static char peek_character(const struct jaas_reader *reader, size_t ahead)
 {
     return ahead < reader->left.length ? reader->left.at[ahead] : '\0';
@@ -51,7 +51,7 @@ static void pass_line(struct jaas_reader *reader)
         pass(reader, 1);
 }
 
-/* A slash alone begins a comment, too. */
+/* Skips whitespace and comments. A single slash also begins a comment. */
 static void pass_blanks(struct jaas_reader *reader)
 {
     while (reader->left.length > 0) {
@@ -69,7 +69,7 @@ static void pass_blanks(struct jaas_reader *reader)
     }
 }
 
-/* Up to three digits of a character below 256. */
+/* Reads up to three octal digits, for a value below 256. */
 static unsigned read_octal(struct jaas_reader *reader)
 {
     unsigned digits_max = *reader->left.at <= '3' ? 3 : 2;
@@ -101,7 +101,7 @@ static void read_escape_sequence(struct jaas_reader *reader)
     }
 }
 
-/* A text ends with its line at the latest. */
+/* A string ends at the end of its line at the latest. */
 static void read_quoted(struct jaas_reader *reader, char quote)
 {
     pass(reader, 1);
@@ -231,7 +231,7 @@ static size_t count_bytes(struct str text, char byte)
     return count;
 }
 
-/* From the current token to the semicolon.  module->options has room for all. */
+/* Reads from the current token to the semicolon. module->options has room for all options. */
 static enum pst_status read_module(struct jaas_reader *reader, struct jaas_module *module, struct buf *reason)
 {
     if (reader->kind != TOKEN_TEXT)
@@ -293,7 +293,8 @@ void jaas_write_option(struct str name, struct str value, struct buf *out)
     write_quoted(value, out);
 }
 
-/* From the section's name to the semicolon after its brace.  *free_options: room that no module has taken. */
+/* Reads from the section's name to the semicolon after its brace. *free_options is the unused rest of the
+ * option array. */
 static enum pst_status read_section(struct jaas_reader *reader, struct jaas_file *file,
                                     struct jaas_option **free_options, struct buf *reason)
 {

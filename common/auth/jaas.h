@@ -1,7 +1,7 @@
-/* The value of sasl.jaas.config: one login module of Java's, and its options.  Also JAAS files, which have
- * such modules in named sections.
+/* Parses the value of sasl.jaas.config, which is one Java login module with its options, and JAAS files,
+ * which have such modules in named sections.
  *
- *     org.apache.kafka.common.security.plain.PlainLoginModule required username="u" password="p";
+ *    org.apache.kafka.common.security.plain.PlainLoginModule required username="u" password="p";
  *
  * Threads: any. */
 #ifndef PENSTOCK_COMMON_AUTH_JAAS_H
@@ -21,15 +21,15 @@ struct jaas_option {
 
 struct jaas_module {
     struct str class_name;
-    struct jaas_option *options; /* as they were written; of two with one name the last is kept */
+    struct jaas_option *options; /* in written order; a repeated name keeps its last value */
     size_t option_count;
 };
 
-/* Everything in *ret is in the arena.  PST_INVALID: `reason` says where and what, and nothing that might be a
- * password; PST_NOMEM. */
+/* Allocates all of *ret in the arena. Returns PST_NOMEM, or PST_INVALID with the error and its position in
+ * `reason`, which never quotes a possible password. */
 MUST_CHECK enum pst_status jaas_parse(struct str text, struct arena *arena, struct jaas_module *ret,
                                       struct buf *reason);
-/* Null: not set. */
+/* Returns a null str if the option is not set. */
 struct str jaas_option(const struct jaas_module *module, const char *name);
 /* Appends "NAME"="VALUE" so that jaas_parse reads the same bytes back.  Config providers find no reference in
  * it. */
@@ -45,7 +45,7 @@ struct jaas_file {
     size_t entry_count;
 };
 
-/* Reads `SECTION { MODULE... };` any number of times.  Results as jaas_parse. */
+/* Parses any number of `SECTION { MODULE... };`. Results as for jaas_parse. */
 MUST_CHECK enum pst_status jaas_parse_file(struct str text, struct arena *arena, struct jaas_file *ret,
                                            struct buf *reason);
 

@@ -17,7 +17,7 @@
 #define JKS_HEADER_BYTES 12u
 #define SHA1_BYTES       20u
 #define ALIAS_TIME_BYTES 8u
-#define STORE_HASH_TEXT  "Mighty Aphrodite" /* what keytool adds to the password for the store's hash */
+#define STORE_HASH_TEXT  "Mighty Aphrodite" /* keytool hashes this with the password */
 
 enum entry_tag { ENTRY_KEY = 1, ENTRY_CERTIFICATE = 2 };
 
@@ -29,7 +29,7 @@ bool jks_is_one(struct str content)
 
 /* ---- hashes ---- */
 
-/* Passwords count as UTF-16. */
+/* A password is hashed as UTF-16. */
 struct password {
     unsigned char *at;
     int length;
@@ -39,7 +39,7 @@ static bool password_new(const char *text, struct password *ret)
 {
     if (OPENSSL_utf82uni(text, -1, &ret->at, &ret->length) == NULL)
         return false;
-    ret->length -= 2; /* the two zeros after it */
+    ret->length -= 2; /* without the terminating zeros */
     return true;
 }
 
@@ -48,7 +48,7 @@ static void password_free(struct password *password)
     OPENSSL_clear_free(password->at, (size_t)password->length + 2);
 }
 
-/* SHA-1 of the password, a text and some bytes. */
+/* Computes the SHA-1 of the password, `text` and `bytes`. */
 static bool hash_with_password(const struct password *password, const char *text, const void *bytes,
                                size_t length, uint8_t ret[SHA1_BYTES])
 {
@@ -62,7 +62,7 @@ static bool hash_with_password(const struct password *password, const char *text
     return done;
 }
 
-/* ---- the walk ---- */
+/* ---- iterating ---- */
 
 static enum pst_status check_hash(struct str content, const char *text)
 {
@@ -162,7 +162,7 @@ enum pst_status jks_next(struct jks *jks, struct jks_item *ret)
                : PST_CORRUPT;
 }
 
-/* ---- keys: salt | key, with a stream of hashes over it | hash of the key ---- */
+/* ---- JKS keys: salt | key, XORed with a stream of hashes | hash of the key ---- */
 
 static enum pst_status uncover(const struct password *password, const uint8_t *from, size_t length,
                                uint8_t *to)
@@ -181,9 +181,9 @@ static enum pst_status uncover(const struct password *password, const uint8_t *f
     return memcmp(hash, check, SHA1_BYTES) == 0 ? PST_OK : PST_DENIED;
 }
 
-/* ---- keys of JCEKS ---- */
+/* ---- JCEKS keys ---- */
 
-/* Each half of the salt is hashed with the password again and again; the hashes are key and IV. */
+/* Hashes each half of the salt repeatedly with the password. The two digests form the key and the IV. */
 static bool derive_jceks_key(const uint8_t *salt, long rounds, const char *password,
                              uint8_t ret[2 * MD5_BYTES])
 {
@@ -282,7 +282,7 @@ enum pst_status jks_open_key(struct str key, const char *text, uint8_t **ret, si
     password_free(&password);
     X509_SIG_free(wrapped);
     if (status != PST_OK) {
-        free(opened); /* nothing but noise */
+        free(opened); /* not wiped, because decryption failed */
         return status;
     }
     *ret = opened;

@@ -8,7 +8,7 @@
 #include <openssl/hmac.h>
 #include <sys/random.h>
 
-#define NONCE_BYTES 18 /* of chance, before base64 */
+#define NONCE_BYTES 18 /* random bytes, before base64 */
 
 static const struct {
     const char *name;
@@ -40,7 +40,7 @@ unsigned scram_key_bytes(enum scram_mechanism mechanism)
     return mechanisms[mechanism].key_bytes;
 }
 
-/* ---- hashes: false means that memory is out ---- */
+/* ---- hashes; the functions return false if out of memory ---- */
 
 static bool sign(enum scram_mechanism mechanism, const uint8_t *key, struct str text,
                  uint8_t signature[SCRAM_KEY_BYTES_MAX])
@@ -57,7 +57,7 @@ static bool hash_key(enum scram_mechanism mechanism, const uint8_t *key, uint8_t
 
 static void fill_with_chance(uint8_t *to, size_t count)
 {
-    BUG_ON(getrandom(to, count, 0) != (ssize_t)count); /* up to 256 bytes never come short (getrandom(2)) */
+    BUG_ON(getrandom(to, count, 0) != (ssize_t)count); /* never short for up to 256 bytes (getrandom(2)) */
 }
 
 void scram_make_salt(uint8_t salt[SCRAM_SALT_BYTES])
@@ -85,7 +85,7 @@ bool scram_make_keys(enum scram_mechanism mechanism, const uint8_t salted[SCRAM_
     return made;
 }
 
-/* ---- messages: items with commas between them, most of them "x=value" ---- */
+/* ---- messages: comma-separated items, mostly "x=value" ---- */
 
 /* `left` is null after the last item. */
 static bool next_scram_item(struct str *left, struct str *ret)
@@ -100,7 +100,7 @@ static bool next_scram_item(struct str *left, struct str *ret)
     return true;
 }
 
-/* Whether there is a value, of bytes from `low` to `high`. */
+/* Whether the item is `name`=VALUE, with a non-empty value of bytes from `low` to `high`. */
 static bool is_attribute(struct str item, char name, char low, char high, struct str *ret_value)
 {
     if (item.length < 3 || item.at[0] != name || item.at[1] != '=')
@@ -120,7 +120,7 @@ static bool next_attribute(struct str *left, char name, char low, char high, str
     return next_scram_item(left, &item) && is_attribute(item, name, low, high, ret_value);
 }
 
-/* Passes over "m=...", which is reserved, where it comes first. */
+/* Skips a leading "m=...", which is reserved. */
 static void skip_reserved(struct str *left)
 {
     struct str rest = *left;
@@ -130,7 +130,7 @@ static void skip_reserved(struct str *left)
         *left = rest;
 }
 
-/* "letters=value" */
+/* Whether the item has the form "letters=value". */
 static bool is_extension(struct str item)
 {
     size_t letters = 0;
@@ -160,7 +160,7 @@ static enum pst_status decode_base64(struct str text, struct buf *ret)
     return base64_decode((char *)ret->at, ret->length, &ret->length) ? PST_OK : PST_INVALID;
 }
 
-/* Exactly a key of the mechanism. */
+/* Decodes a value that must have exactly the mechanism's key length. */
 static enum pst_status decode_key(enum scram_mechanism mechanism, struct str text,
                                   uint8_t key[SCRAM_KEY_BYTES_MAX])
 {
@@ -189,7 +189,7 @@ static void append_nonce(struct buf *to, struct str nonce)
     append_base64(to, chance, sizeof chance);
 }
 
-/* What both sides sign ends with the client's last message, up to its proof. */
+/* Completes the string that both sides sign with the client-final message, up to its proof. */
 static enum pst_status end_transcript(struct buf *transcript, struct str final_without_proof)
 {
     buf_append_text(transcript, ",");
@@ -217,7 +217,7 @@ static bool decode_name(struct str encoded, struct buf *ret)
     return true;
 }
 
-/* "n," and perhaps "a=NAME", and a comma: no channel binding, and who the client wants to be. */
+/* Parses "n,", an optional "a=NAME" and a comma: no channel binding, and the authorization id. */
 static bool read_gs2_header(struct str *left, struct str *ret_other)
 {
     struct str item;
@@ -258,7 +258,7 @@ enum pst_status scram_server_begin(struct scram_server *server, enum scram_mecha
 {
     *server = (struct scram_server){.mechanism = mechanism};
     buf_init(&server->name, SCRAM_MESSAGE_BYTES_MAX);
-    /* the two first messages and the beginning of the last */
+    /* room for the two first messages and the start of the client-final message */
     buf_init(&server->transcript, 3 * (size_t)SCRAM_MESSAGE_BYTES_MAX);
     if (client_first.length > SCRAM_MESSAGE_BYTES_MAX || !read_client_first(server, client_first))
         return PST_INVALID;
@@ -289,7 +289,7 @@ enum pst_status scram_server_challenge(struct scram_server *server, const struct
     return server->transcript.status;
 }
 
-/* The client's key is what is left of the proof without its signature; only its hash is known here. */
+/* XORing the proof with the client signature gives the client key. The server knows only that key's hash. */
 static enum pst_status check_proof(const struct scram_server *server, uint8_t proof[SCRAM_KEY_BYTES_MAX])
 {
     uint8_t signature[SCRAM_KEY_BYTES_MAX];
@@ -305,7 +305,7 @@ static enum pst_status check_proof(const struct scram_server *server, uint8_t pr
     return CRYPTO_memcmp(hash, server->keys.stored, key_bytes) == 0 ? PST_OK : PST_DENIED;
 }
 
-/* "c=BASE64,r=NONCE" and perhaps extensions, then "p=PROOF". */
+/* Parses "c=BASE64,r=NONCE", optional extensions, and "p=PROOF". */
 static enum pst_status read_client_final(struct scram_server *server, struct str left,
                                          struct str *ret_without_proof, struct str *ret_proof)
 {
@@ -434,7 +434,7 @@ enum pst_status scram_client_receive(struct scram_client *client, struct str ser
     buf_append_str(&client->transcript, server_first);
     buf_append_text(&client->transcript, ",");
     client->final_at = client->transcript.length;
-    buf_append_text(&client->transcript, "c=biws,r="); /* "n,," */
+    buf_append_text(&client->transcript, "c=biws,r="); /* "n,," in base64 */
     buf_append_str(&client->transcript, nonce);
     return client->transcript.status;
 }
@@ -455,7 +455,7 @@ enum pst_status scram_client_prove(struct scram_client *client, const uint8_t sa
     OPENSSL_cleanse(&keys, sizeof keys);
     if (!made)
         return PST_NOMEM;
-    /* the client's key, hidden by a signature that the server can make as well */
+    /* The proof is the client key, XORed with a signature that the server can compute too. */
     for (unsigned i = 0; i < key_bytes; i++)
         proof[i] ^= signature[i];
     buf_append(message, client->transcript.at + client->final_at,

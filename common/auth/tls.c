@@ -1,4 +1,4 @@
-/* From settings to a context. */
+/* Builds a TLS context from settings. */
 #include "common/auth/tls.h"
 
 #include "common/auth/tls_internal.h"
@@ -15,7 +15,7 @@
 
 struct protocol {
     const char *name;
-    int version; /* 0: given up, as by Java's own settings */
+    int version; /* 0 if the version is disabled, as in Java's defaults */
 };
 static const struct protocol protocols[] = {
     {"TLSv1.3", TLS1_3_VERSION}, {"TLSv1.2", TLS1_2_VERSION}, {"TLSv1.1", 0}, {"TLSv1", 0}, {"SSLv3", 0},
@@ -61,7 +61,7 @@ static enum pst_status set_protocols(SSL_CTX *ssl, const char *names, struct buf
     return PST_OK;
 }
 
-/* ---- cipher suites: those of TLS 1.3 are another list in OpenSSL, with IANA's names ---- */
+/* ---- cipher suites; OpenSSL keeps those of TLS 1.3 in a separate list, under their IANA names ---- */
 
 static void add_name(struct buf *list, struct str name)
 {
@@ -70,7 +70,8 @@ static void add_name(struct buf *list, struct str name)
     buf_append_str(list, name);
 }
 
-/* The suite's name, or a whole list of OpenSSL's: "HIGH:!aNULL".  "": it knows no such suite. */
+/* Returns OpenSSL's name for the suite, `given` itself for a cipher list such as "HIGH:!aNULL", or "" if
+ * OpenSSL has no such suite. */
 static struct str openssl_name(SSL_CTX *ssl, struct str given)
 {
     char name[CIPHERS_TEXT_MAX];
@@ -99,7 +100,7 @@ static bool set_cipher_lists(SSL_CTX *ssl, struct buf *old, struct buf *new)
     buf_put_u8(new, 0);
     if (old->status != PST_OK || new->status != PST_OK)
         return false;
-    /* a version without any suite would still be offered */
+    /* OpenSSL would still offer a TLS version that has no suite */
     if (old->length == 1)
         SSL_CTX_set_min_proto_version(ssl, TLS1_3_VERSION);
     else if (SSL_CTX_set_cipher_list(ssl, (const char *)old->at) != 1)
@@ -220,7 +221,7 @@ static enum pst_status use_keys(struct tls_context *context, struct buf *reason)
     return status;
 }
 
-/* Any certificate that is trusted ends a chain, as in Java, not only those that have signed themselves. */
+/* As in Java, any trusted certificate ends a chain, even if it is not self-signed. */
 static enum pst_status trust_items(SSL_CTX *ssl, const struct tls_items *items, bool server)
 {
     X509_STORE *store = SSL_CTX_get_cert_store(ssl);
@@ -269,7 +270,7 @@ static enum pst_status use_trust(SSL_CTX *ssl, const struct tls_settings *settin
     return status;
 }
 
-/* ---- */
+/* ---- contexts ---- */
 
 static int verify_mode(const struct tls_settings *settings)
 {
@@ -286,17 +287,18 @@ static void set_behaviour(SSL_CTX *ssl, const struct tls_settings *settings)
     SSL_CTX_set_options(ssl, SSL_OP_NO_RENEGOTIATION | SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_NO_TICKET);
     SSL_CTX_set_mode(ssl, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
                               SSL_MODE_RELEASE_BUFFERS);
-    /* a peer that sends other things than data must not keep a reader inside of SSL_read */
+    /* a peer that sends records without application data must not keep a thread inside SSL_read */
     SSL_CTX_clear_mode(ssl, SSL_MODE_AUTO_RETRY);
     SSL_CTX_set_msg_callback(ssl, tls_on_message);
-    /* connections last: what it takes to resume one costs more than it saves */
+    /* connections are long-lived, so session resumption costs more than it saves */
     SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_num_tickets(ssl, 0);
     SSL_CTX_set_read_ahead(ssl, 1);
     SSL_CTX_set_dh_auto(ssl, 1);
     SSL_CTX_set_verify(ssl, verify_mode(settings), settings->any_certificate ? NULL : tls_on_verify);
     SSL_CTX_set_client_cert_cb(ssl, tls_on_certificate_wanted);
-    if (settings->server) /* the kernel then encrypts what it sends from files; SIGPIPE has to be ignored */
+    /* kTLS lets the kernel encrypt what it sends from files; the process must ignore SIGPIPE */
+    if (settings->server)
         SSL_CTX_set_options(ssl, SSL_OP_ENABLE_KTLS | SSL_OP_CIPHER_SERVER_PREFERENCE);
 }
 
@@ -388,7 +390,7 @@ SSL *tls_context_session(struct tls_context *context)
 {
     SSL *ssl = SSL_new(context->ssl);
 
-    if (ssl != NULL) { /* what only our own transport understands */
+    if (ssl != NULL) { /* only transport_tls can handle these features */
         SSL_set_read_ahead(ssl, 0);
         SSL_clear_options(ssl, SSL_OP_ENABLE_KTLS);
         SSL_set_accept_state(ssl);

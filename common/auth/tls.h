@@ -1,8 +1,8 @@
-/* Connections encrypted by OpenSSL, for the daemon and the library: keys and certificates as Kafka's settings
- * name them, and a transport that uses them.
+/* TLS with OpenSSL, for the daemon and the library: contexts built from Kafka's ssl.* settings, and a
+ * transport that uses them.
  *
- * A context never changes: a new certificate is a new context, and connections keep the one they began with.
- * Threads: any. */
+ * A context is immutable. A new certificate needs a new context, and connections keep the one they started
+ * with. Threads: any. */
 #ifndef PENSTOCK_COMMON_AUTH_TLS_H
 #define PENSTOCK_COMMON_AUTH_TLS_H
 
@@ -21,21 +21,21 @@ enum tls_client_auth { /* ssl.client.auth */
 
 struct tls_settings {
     bool server;
-    struct tls_store keys;  /* a server must have one */
-    struct tls_store trust; /* without one a client trusts what the system trusts */
+    struct tls_store keys;  /* required for a server */
+    struct tls_store trust; /* if not set, a client trusts the system's CAs */
     enum tls_client_auth client_auth;
-    const char
-        *crl_location;     /* a file of CRLs, which must have one from the issuer of the peer's certificate */
-    const char *protocols; /* ssl.enabled.protocols; "": what the library enables */
-    const char *cipher_suites; /* ssl.cipher.suites, by IANA's names or OpenSSL's; "": as above */
-    bool any_host;             /* of a client: the certificate may be for another host */
-    bool any_certificate;      /* of a client: nothing is verified */
+    /* A file of CRLs, which must include one from the issuer of the peer's certificate. */
+    const char *crl_location;
+    const char *protocols;     /* ssl.enabled.protocols; "" means TLS 1.2 and 1.3 */
+    const char *cipher_suites; /* ssl.cipher.suites, by IANA or OpenSSL names; "" means OpenSSL's defaults */
+    bool any_host;             /* clients only: do not verify the host name */
+    bool any_certificate;      /* clients only: verify nothing */
 };
 
 struct tls_context;
 
-/* Reads everything the settings name.  Blocks.  PST_INVALID, PST_NOT_FOUND, PST_DENIED, PST_IO, PST_NOMEM:
- * `reason` names the setting and says what to do. */
+/* Reads every file that the settings name. Blocks. On PST_INVALID, PST_NOT_FOUND, PST_DENIED, PST_IO or
+ * PST_NOMEM, `reason` names the setting and says what to do. */
 MUST_CHECK enum pst_status tls_context_new(const struct tls_settings *settings, struct tls_context **ret,
                                            struct buf *reason);
 /* Like tls_context_new, but takes the keys and their certificates from `key_source` instead of
@@ -44,31 +44,31 @@ MUST_CHECK enum pst_status tls_context_new_with_keys(const struct tls_settings *
                                                      const struct tls_context *key_source,
                                                      struct tls_context **ret, struct buf *reason);
 struct tls_context *tls_context_ref(struct tls_context *context);
-void tls_context_unref(struct tls_context *context); /* NULL is fine */
+void tls_context_unref(struct tls_context *context); /* accepts NULL */
 
-/* Takes over the socket and the caller's reference to the context.  `host`, copied: the name or address a
- * client asked for, which the certificate must have; NULL for a server.  On failure (memory) every use of the
- * transport fails. */
+/* Takes ownership of the socket and of the caller's reference to the context. `host` is copied; it is the
+ * name or address that the server's certificate must have, or NULL on a server. If memory runs out, every
+ * use of the transport fails. */
 struct transport transport_tls(struct tls_context *context, int fd, const char *host);
 
-/* Seconds since 1970; INT64_MAX: never. */
+/* Times are seconds since 1970; INT64_MAX means never. */
 struct tls_expiry {
-    int64_t certificate_s; /* the earliest notAfter in the chains of its own keys */
-    int64_t crl_s;         /* the earliest nextUpdate of its CRLs */
+    int64_t certificate_s; /* the earliest notAfter in the chains of the context's keys */
+    int64_t crl_s;         /* the earliest nextUpdate of the context's CRLs */
 };
 struct tls_expiry tls_context_expiry(const struct tls_context *context);
 
-/* The certificate of its first key, OpenSSL's X509; NULL: a client without one.  Valid as long as the
- * context. */
+/* Returns the certificate of the first key as OpenSSL's X509, or NULL for a client without a key. Valid as
+ * long as the context. */
 struct x509_st *tls_context_certificate(const struct tls_context *context);
 
-/* Would its trust store take the other's certificate, CRLs aside?  PST_DENIED: no, `reason` says why;
- * PST_NOMEM.  Blocks for some milliseconds. */
+/* Checks whether the context's trust store accepts the certificate of `other`, ignoring CRLs. Returns
+ * PST_DENIED with a `reason` if not, or PST_NOMEM. Blocks for a few milliseconds. */
 MUST_CHECK enum pst_status tls_context_trusts(const struct tls_context *context,
                                               const struct tls_context *other, struct buf *reason);
 
-/* A session of a server for others than struct transport: OpenSSL's SSL, for the caller to free.  NULL: out
- * of memory. */
+/* Returns a server session (OpenSSL's SSL) for code that does not use struct transport, or NULL if out of
+ * memory. The caller frees it. */
 struct ssl_st *tls_context_session(struct tls_context *context);
 
 #endif

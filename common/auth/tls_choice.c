@@ -54,7 +54,7 @@ int tls_choose_key(SSL *ssl, void *keys)
 {
     bool offered;
 
-    ERR_set_mark(); /* a key that OpenSSL refuses is passed over */
+    ERR_set_mark(); /* a key that OpenSSL refuses is skipped */
     SSL_certs_clear(ssl);
     offered = offer_keys(ssl, keys, false) || offer_keys(ssl, keys, true);
     ERR_pop_to_mark();

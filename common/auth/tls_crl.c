@@ -24,7 +24,7 @@ int tls_excuse_crl(int fine, X509_STORE_CTX *check)
     return 1;
 }
 
-/* Takes over the list. */
+/* Takes ownership of `crl`. */
 static enum pst_status add_crl(struct tls_context *context, X509_CRL *crl)
 {
     const ASN1_TIME *next_update = X509_CRL_get0_nextUpdate(crl);
@@ -36,7 +36,7 @@ static enum pst_status add_crl(struct tls_context *context, X509_CRL *crl)
     return added ? PST_OK : PST_NOMEM;
 }
 
-/* Any number of lists in PEM, or one in DER.  PST_INVALID: there is none, or one is damaged. */
+/* Adds any number of CRLs in PEM, or one in DER. Returns PST_INVALID if there is none or one is damaged. */
 static enum pst_status add_crls(struct tls_context *context, const char *content, size_t length)
 {
     const unsigned char *der = (const unsigned char *)content;

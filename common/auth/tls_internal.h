@@ -1,4 +1,4 @@
-/* What the sources of common/auth/tls.h share. */
+/* Shared by the files that implement tls.h. */
 #ifndef PENSTOCK_COMMON_AUTH_TLS_INTERNAL_H
 #define PENSTOCK_COMMON_AUTH_TLS_INTERNAL_H
 
@@ -10,14 +10,14 @@
 struct tls_context {
     _Atomic unsigned refs;
     SSL_CTX *ssl;
-    BIO_METHOD *socket; /* how its connections use their sockets */
+    BIO_METHOD *socket; /* the socket I/O of the context's connections */
     bool server;
     bool any_host;
-    struct tls_items keys; /* its own */
+    struct tls_items keys; /* owned */
     struct tls_expiry expiry;
 };
 
-/* Seconds since 1970; 0: the time cannot be read. */
+/* Returns seconds since 1970, or 0 if the time cannot be parsed. */
 int64_t tls_time_s(const ASN1_TIME *time);
 
 /* ---- tls_choice.c ---- */
@@ -29,35 +29,35 @@ int tls_choose_key(SSL *ssl, void *keys);
 
 /* Makes the context check certificates against the CRLs in the file. */
 MUST_CHECK enum pst_status tls_use_crls(struct tls_context *context, const char *path, struct buf *reason);
-/* A verify callback.  A peer's certificate needs a CRL of its issuer; a CA's is checked where there is one.
- */
+/* A verify callback. The peer's certificate needs a CRL from its issuer; a CA certificate is checked only
+ * if there is a CRL for it. */
 int tls_excuse_crl(int fine, X509_STORE_CTX *check);
 
 /* ---- tls_transport.c ---- */
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 BIO_METHOD *tls_socket_method(void);
-/* For SSL_CTX_set_verify: notes why a certificate is refused. */
+/* For SSL_CTX_set_verify: records why a certificate is refused. */
 int tls_on_verify(int fine, X509_STORE_CTX *store);
-/* For SSL_CTX_set_msg_callback: counts what a peer could keep us busy with. */
+/* For SSL_CTX_set_msg_callback: counts key updates, with which a peer could keep the thread busy. */
 void tls_on_message(int sent, int version, int type, const void *bytes, size_t length, SSL *ssl, void *arg);
-/* For SSL_CTX_set_client_cert_cb, where a client has none: notes that it was asked. */
+/* For SSL_CTX_set_client_cert_cb: records that the server requested a certificate and the client has none. */
 int tls_on_certificate_wanted(SSL *ssl, X509 **certificate, EVP_PKEY **key);
 
-/* ---- tls_reasons.c: what has gone wrong, for people ---- */
+/* ---- tls_reasons.c: error messages ---- */
 
-/* Which side is speaking, and what it knows. */
+/* The local side of a connection, for wording error messages. */
 struct tls_side {
     bool server;
-    const char *host;        /* a client asked for; NULL: not compared */
-    bool certificate_wanted; /* by the broker, and we have none */
+    const char *host;        /* the host that a client connected to; NULL if not verified */
+    bool certificate_wanted; /* the broker requested a certificate, and this client has none */
 };
 
-/* Why the peer's certificate is refused, in a verify callback. */
+/* Appends why the peer's certificate is refused. Call it in a verify callback. */
 void tls_explain_refusal(const struct tls_side *side, X509_STORE_CTX *store, struct buf *to);
-/* OpenSSL's last error is that what the peer sends is not TLS at all. */
+/* Whether OpenSSL's last error means that the peer does not use TLS at all. */
 bool tls_error_is_foreign(void);
-/* Takes OpenSSL's last error. */
+/* Appends an explanation of OpenSSL's last error, and clears the error queue. */
 void tls_explain_error(const struct tls_side *side, struct buf *to);
 
 #endif

@@ -1,10 +1,10 @@
-/* The keys and certificates of JKS and JCEKS stores. */
+/* Reads the keys and certificates of JKS and JCEKS stores. */
 #include "common/auth/jks.h"
 #include "common/auth/tls_store_internal.h"
 
 #include <stdlib.h>
 
-/* PST_DENIED, without a reason: the password does not open the key. */
+/* Returns PST_DENIED, without a reason, if the password does not open the key. */
 static enum pst_status take_jks_key(struct str wrapped, const char *password, struct tls_items *ret,
                                     struct buf *reason)
 {
@@ -22,7 +22,7 @@ static enum pst_status take_jks_key(struct str wrapped, const char *password, st
     if (key != NULL)
         return tls_items_add_key(ret, key, reason);
     if (ret->key != NULL)
-        return PST_OK; /* another key will do */
+        return PST_OK; /* the store has another usable key */
     buf_printf(reason, "holds a private key that cannot be read: %s", tls_openssl_reason());
     return PST_INVALID;
 }

@@ -4,7 +4,7 @@
 
 #define REPLACEMENT "\xEF\xBF\xBD" /* U+FFFD */
 
-/* What RFC 2253 has a word for.  Others are written as numbers. */
+/* Returns the RFC 2253 keyword of an attribute type, or NULL if the type is written as an OID. */
 static const char *keyword_of(const ASN1_OBJECT *type)
 {
     switch (OBJ_obj2nid(type)) {
@@ -31,7 +31,7 @@ static const char *keyword_of(const ASN1_OBJECT *type)
     }
 }
 
-/* Types whose bytes Java takes for UTF-8, whatever they are. */
+/* Whether Java decodes this string type as UTF-8, whatever its real encoding. */
 static bool holds_text(const ASN1_STRING *value)
 {
     switch (ASN1_STRING_type(value)) {
@@ -47,7 +47,8 @@ static bool holds_text(const ASN1_STRING *value)
     }
 }
 
-/* The length of the character at `at`, or, with *ret_valid false, of the bytes that one U+FFFD stands for. */
+/* Returns the length of the character at `at`. If *ret_valid is false, returns the number of bytes that
+ * one U+FFFD replaces. */
 static size_t character_length(const unsigned char *at, size_t left, bool *ret_valid)
 {
     unsigned char first = at[0];
@@ -122,7 +123,8 @@ static void append_entry(const X509_NAME_ENTRY *entry, struct buf *to)
         append_hex(value, to);
 }
 
-/* Parts with the same X509_NAME_ENTRY_set belong together and keep their order; the last come first. */
+/* RDNs are written last to first. Entries with the same X509_NAME_ENTRY_set form one RDN and keep their
+ * order. */
 void tls_name_append(const X509_NAME *name, struct buf *to)
 {
     int end = X509_NAME_entry_count(name);

@@ -1,4 +1,4 @@
-/* Names of certificates as Java writes them.  Threads: any. */
+/* Formats distinguished names as Java does. Threads: any. */
 #ifndef PENSTOCK_COMMON_AUTH_TLS_NAME_H
 #define PENSTOCK_COMMON_AUTH_TLS_NAME_H
 
@@ -6,8 +6,8 @@
 
 #include <openssl/x509.h>
 
-/* Appends the name as X500Principal.getName() gives it, which is RFC 2253: "CN=Alice,O=Example,C=NO".  The
- * text is UTF-8 without NUL. */
+/* Appends the name in the RFC 2253 form of X500Principal.getName(): "CN=Alice,O=Example,C=NO". The result
+ * is UTF-8 without NUL. */
 void tls_name_append(const X509_NAME *name, struct buf *to);
 
 #endif

@@ -1,5 +1,5 @@
-/* PEM as people have it: keys and certificates in any order, with text between them, and with spaces where
- * the lines ended, as in a setting of one line. */
+/* A lenient PEM reader. It accepts keys and certificates in any order, other text between them, and spaces
+ * in place of line breaks, as in a one-line setting. */
 #include "common/auth/tls_store_internal.h"
 
 #include <openssl/err.h>
@@ -9,7 +9,7 @@
 
 struct pem_block {
     struct str label; /* "CERTIFICATE" */
-    struct str body;  /* what stands between the two markers */
+    struct str body;  /* everything between the two markers */
 };
 
 struct pem_password {
@@ -17,7 +17,7 @@ struct pem_password {
     bool wanted;
 };
 
-/* Takes what is left of `text` up to `mark`, and the mark, off it. */
+/* Sets *ret to the part of *text before the delimiter, and advances *text past the delimiter. */
 static bool cut_before(struct str *text, const char *mark, struct str *ret)
 {
     size_t length = strlen(mark);
@@ -31,7 +31,7 @@ static bool cut_before(struct str *text, const char *mark, struct str *ret)
     return true;
 }
 
-/* PST_NOT_FOUND: there is none any more. */
+/* Returns PST_NOT_FOUND after the last block. */
 static enum pst_status next_block(struct str *text, struct pem_block *ret)
 {
     struct str skipped, end;
@@ -49,7 +49,7 @@ static bool is_space(char c)
     return c == ' ' || (c >= '\t' && c <= '\r');
 }
 
-/* The next word, without blanks around it. */
+/* Takes the next whitespace-separated word. */
 static struct str next_word(struct str *text)
 {
     struct str word;
@@ -67,14 +67,16 @@ static struct str next_word(struct str *text)
     return word;
 }
 
-/* The block in lines as OpenSSL wants them.  Old encrypted keys have headers in front: "DEK-Info: …". */
+/* Rewrites the block in the lines that OpenSSL expects. Old encrypted keys start with headers such as
+ * "DEK-Info: …". */
 static void write_block(const struct pem_block *block, struct buf *to)
 {
     struct str body = block->body;
     struct str word = next_word(&body);
     size_t column = 0;
 
-    buf_reserve(to, 2 * (block->body.length + block->label.length) + 100); /* in one piece, to be wiped */
+    /* one allocation, so it can be wiped */
+    buf_reserve(to, 2 * (block->body.length + block->label.length) + 100);
     buf_printf(to, "-----BEGIN %.*s-----\n", STR_FORMAT(block->label));
     for (bool headers = false;; headers = true) {
         if (word.length == 0 || word.at[word.length - 1] != ':') {
@@ -120,7 +122,7 @@ static enum pst_status take_key(BIO *from, const char *password, struct tls_item
         return PST_INVALID;
     }
     ret->key = PEM_read_bio_PrivateKey(from, NULL, give_password, &given);
-    if (ret->key == NULL && given.wanted && BIO_reset(from) == 1) { /* perhaps it has an old cipher */
+    if (ret->key == NULL && given.wanted && BIO_reset(from) == 1) { /* it may use a legacy cipher */
         X509_SIG *sealed = PEM_read_bio_PKCS8(from, NULL, give_password, &given);
 
         ret->key = sealed == NULL ? NULL : tls_pkcs8_decrypt(sealed, password);
@@ -152,7 +154,7 @@ static enum pst_status take_block(const struct pem_block *block, const char *pas
     BIO *from = NULL;
 
     if (is_key ? password == NULL : !ends_with(block->label, "CERTIFICATE"))
-        return PST_OK; /* parameters of curves, requests, public keys */
+        return PST_OK; /* curve parameters, signing requests, public keys */
     buf_init(&lines, 3 * TLS_STORE_BYTES_MAX);
     write_block(block, &lines);
     if (lines.status == PST_OK)

@@ -7,7 +7,7 @@
 
 #define BAG_DEPTH_MAX 8
 
-/* ---- old ciphers ---- */
+/* ---- legacy ciphers ---- */
 
 /* Until 2021 Java encrypted stores with ciphers that OpenSSL keeps in its legacy provider.  They are allowed
  * here and nowhere else. */
@@ -60,8 +60,8 @@ EVP_PKEY *tls_pkcs8_decrypt(const X509_SIG *sealed, const char *password)
 struct pkcs12_reader {
     OSSL_LIB_CTX *library;
     const char *store_password; /* NULL and "" are different passwords in PKCS12 */
-    const char *key_password;   /* NULL: a trust store */
-    bool has_locked_key;        /* that neither password opens */
+    const char *key_password;   /* NULL for a trust store */
+    bool has_locked_key;        /* neither password opens one of the keys */
     struct tls_items *items;
     struct stack_st_X509 *of_keys; /* borrowed from `items`: the certificates of key entries */
     struct buf *reason;
@@ -146,9 +146,9 @@ static bool has_key_for(const struct tls_items *items, const X509 *certificate)
     return false;
 }
 
-/* Of a key entry in a trust store, Java trusts only the key's own certificate.  The CA that signed it may be
- * a public one, which signs for everyone.  A CA that was also imported as trusted is in the store a second
- * time, and that copy stays.  Keys with the same CA may share one copy of it or have one each. */
+/* For a key entry in a trust store, Java trusts only the key's own certificate, because its CA may be a
+ * public one. A CA that was also imported as trusted is in the store a second time, and that copy stays.
+ * Keys with the same CA may share one copy of it or have one each. */
 static enum pst_status drop_issuers(struct pkcs12_reader *reader)
 {
     struct stack_st_X509 *all = reader->items->certificates,

@@ -1,4 +1,4 @@
-/* Why a handshake has failed, said so that the reader knows what to change. */
+/* Explains a failed handshake, so that the user knows what to change. */
 #include "common/auth/tls_internal.h"
 #include "common/auth/tls_name.h"
 #include "common/auth/tls_store.h"
@@ -30,7 +30,7 @@ static void append_time(const ASN1_TIME *time, struct buf *to)
 
 static void append_alternative(const GENERAL_NAME *name, struct buf *to)
 {
-    const ASN1_STRING *value = name->d.ia5; /* an address is such a string, too */
+    const ASN1_STRING *value = name->d.ia5; /* an IP address is stored in the same string type */
     char address[INET6_ADDRSTRLEN];
 
     if (name->type == GEN_DNS)
@@ -40,7 +40,7 @@ static void append_alternative(const GENERAL_NAME *name, struct buf *to)
         buf_append_text(to, address);
 }
 
-/* Whom the certificate is for: its hosts and addresses, or else its subject. */
+/* Appends the certificate's host names and addresses, or its subject if it has none. */
 static void append_hosts(const X509 *certificate, struct buf *to)
 {
     GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
@@ -63,7 +63,7 @@ static void append_hosts(const X509 *certificate, struct buf *to)
         tls_name_append(X509_get_subject_name(certificate), to);
 }
 
-/* "the broker's certificate", or that of one who has signed it */
+/* Appends "the broker's certificate", or names the CA certificate at this depth. */
 static void append_owner(const struct tls_side *side, int depth, const X509 *certificate, struct buf *to)
 {
     if (depth == 0) {
@@ -132,7 +132,7 @@ void tls_explain_refusal(const struct tls_side *side, X509_STORE_CTX *store, str
     }
 }
 
-/* ---- alerts: what the peer says ---- */
+/* ---- alerts from the peer ---- */
 
 static void explain_alert_to_client(const struct tls_side *side, int alert, struct buf *to)
 {
@@ -187,7 +187,7 @@ static void explain_alert(const struct tls_side *side, int alert, struct buf *to
                    SSL_alert_desc_string_long(alert));
 }
 
-/* ---- what OpenSSL finds itself ---- */
+/* ---- errors that OpenSSL detects locally ---- */
 
 bool tls_error_is_foreign(void)
 {

@@ -8,13 +8,13 @@
 #include <openssl/x509v3.h>
 #include <stdlib.h>
 
-/* One of the two kinds of stores. */
+/* Describes a key store or a trust store. */
 struct store_kind {
-    bool keys; /* it is to hold one */
-    /* its settings, for messages */
+    bool keys; /* the store must hold a private key */
+    /* the names of its settings, for messages */
     const char *location;
     const char *password;
-    const char *text; /* PEM in the value */
+    const char *text; /* the settings that hold PEM directly */
 };
 static const struct store_kind key_store = {
     .keys = true,
@@ -204,8 +204,8 @@ X509 *tls_take_issuer(struct stack_st_X509 *from, X509 *of)
     return NULL;
 }
 
-/* The key's certificate and those that lead from it to the root; empty: the key has none.  NULL: out of
- * memory. */
+/* Returns the chain from the key's certificate to the root, which is empty if the key has no certificate.
+ * Returns NULL if out of memory. */
 static struct stack_st_X509 *chain_of_key(const struct stack_st_X509 *all, const EVP_PKEY *key)
 {
     struct stack_st_X509 *left = sk_X509_dup(all);
@@ -249,9 +249,9 @@ static enum pst_status arrange(struct tls_items *items, struct buf *reason)
     return status;
 }
 
-/* ---- */
+/* ---- public functions ---- */
 
-/* `reason` said where before it was known that something is wrong. */
+/* The store's location was appended to `reason` in advance, so it is removed again on success. */
 static enum pst_status end_reading(enum pst_status status, size_t reason_start, struct tls_items *items,
                                    struct buf *reason)
 {

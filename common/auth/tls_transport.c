@@ -1,4 +1,4 @@
-/* One encrypted connection. */
+/* The transport of one TLS connection. */
 #include "common/auth/tls.h"
 
 #include "common/auth/tls_internal.h"
@@ -14,30 +14,30 @@
 
 #define RECORD_BYTES      SSL3_RT_MAX_PLAIN_LENGTH
 #define TROUBLE_TEXT_MAX  1000u
-#define KEY_UPDATES_MAX   32u /* without any data between them */
+#define KEY_UPDATES_MAX   32u /* without application data between them */
 #define PEER_NAME_MAX     65536u
-#define LEFT_OVER_MAX     (256u * 1024) /* read, to no purpose, before a socket is closed */
+#define LEFT_OVER_MAX     (256u * 1024) /* the most bytes to discard before closing a socket */
 #define HOST_NAME_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-"
 
 struct tls_stream {
     struct tls_context *context;
     SSL *ssl;
     struct tls_side side;
-    char *host;           /* a client's */
-    char *name;           /* of the peer; NULL: it has shown no certificate */
-    char *trouble;        /* why the connection has failed, where errno does not say it */
-    unsigned key_updates; /* the peer has sent since its last data */
-    int error;            /* errno of a failure; it stays */
+    char *host;           /* clients only */
+    char *name;           /* the peer's subject; NULL if it presented no certificate */
+    char *trouble;        /* why the connection failed, if errno does not explain it */
+    unsigned key_updates; /* received since the peer's last application data */
+    int error;            /* the errno of a failure, which is permanent */
     bool established;     /* the handshake is done */
-    bool ended;           /* the peer sends nothing more */
-    bool drained;         /* what has left the socket is used up, but for part of a record */
-    bool more;            /* of what is being sent: other records follow at once */
+    bool ended;           /* the peer has closed its side */
+    bool drained;         /* all bytes read from the socket are consumed, except a partial record */
+    bool more;            /* more records follow the one being sent */
 };
 
 /* ---- the socket as OpenSSL uses it ---- */
 
-/* As OpenSSL's own, but without SIGPIPE, which a library cannot ask its user to ignore.  What the kernel
- * encrypts goes OpenSSL's way, which tells it what is an alert. */
+/* Writes as OpenSSL's socket BIO does, but without SIGPIPE, which a library cannot ask its user to ignore.
+ * With kTLS it uses OpenSSL's own function, which tells the kernel which records are alerts. */
 static int write_quietly(BIO *socket, const char *from, int length)
 {
     const struct tls_stream *stream = BIO_get_app_data(socket);
@@ -70,7 +70,7 @@ BIO_METHOD *tls_socket_method(void)
 
 /* ---- failures ---- */
 
-/* The first one is the cause of all others.  Frees the text. */
+/* Keeps only the first error, which is the cause of the later ones. Frees `text`. */
 static void keep_trouble(struct tls_stream *stream, struct buf *text)
 {
     if (stream->trouble == NULL)
@@ -130,7 +130,8 @@ static void stream_fail(struct tls_stream *stream, int error)
     errno = error;
 }
 
-/* As Java's servers do, and OpenSSL does not: clients know these bytes, and say that this port speaks TLS. */
+/* Sends an alert to a plaintext client, as Java servers do and OpenSSL does not. Clients recognise these
+ * bytes and report that the port uses TLS. */
 static void answer_plain_text(const struct tls_stream *stream)
 {
     static const uint8_t unexpected_message[] = {0x15, 3, 3, 0, 2, 2, 10};
@@ -138,7 +139,8 @@ static void answer_plain_text(const struct tls_stream *stream)
     send(SSL_get_fd(stream->ssl), unexpected_message, sizeof unexpected_message, MSG_NOSIGNAL);
 }
 
-/* After a call that did not succeed: sets errno as system calls do.  0: the peer sends nothing more. */
+/* Handles a failed OpenSSL call. Returns 0 if the peer has closed its side, or -1 with errno set as by a
+ * system call. */
 static int after_failure(struct tls_stream *stream, int result, enum transport_wait *ret_wait)
 {
     int error = errno;
@@ -250,7 +252,7 @@ static bool can_go_on(const struct tls_stream *stream)
     return false;
 }
 
-/* Record after record, as long as there is room: one system call mostly brings several. */
+/* Reads records while there is room, because one system call usually fetches several. */
 static ssize_t tls_receive(struct transport *transport, void *to, size_t room)
 {
     struct tls_stream *stream = transport->state;
@@ -289,7 +291,7 @@ static size_t tls_buffered(const struct transport *transport)
     int ready;
 
     if (stream == NULL || stream->error != 0 || stream->ended)
-        return 1; /* the news of it */
+        return 1; /* the next receive reports the error or the end */
     if (stream->drained || !SSL_has_pending(stream->ssl))
         return 0;
     ready = SSL_pending(stream->ssl);
@@ -301,7 +303,7 @@ static size_t tls_buffered(const struct transport *transport)
 struct parts {
     const struct iovec *at;
     int count;
-    size_t used; /* of the first one */
+    size_t used; /* bytes consumed of the first part */
 };
 
 static void parts_skip(struct parts *parts, size_t length)
@@ -314,8 +316,8 @@ static void parts_skip(struct parts *parts, size_t length)
     }
 }
 
-/* What the next record holds.  Long parts are encrypted from where they are, short ones gathered first: each
- * record costs both sides the work for about a kilobyte. */
+/* Returns the content of the next record. Long parts are used without copying; short ones are gathered
+ * first, because each record costs both sides as much as about a kilobyte of data. */
 static size_t next_record(struct parts *parts, uint8_t gathered[RECORD_BYTES], const uint8_t **ret)
 {
     size_t length = parts->at->iov_len - parts->used;
@@ -338,7 +340,7 @@ static size_t next_record(struct parts *parts, uint8_t gathered[RECORD_BYTES], c
     return have;
 }
 
-/* Where the peer has closed the connection, an alert that says why may still lie in the socket. */
+/* After the peer has closed the connection, the socket may still hold an alert with the reason. */
 static void look_for_alert(struct tls_stream *stream)
 {
     uint8_t answer[4096];
@@ -408,9 +410,9 @@ static ssize_t tls_send_file(struct transport *transport, int file, off_t positi
     return sent;
 }
 
-/* ---- beginning and end ---- */
+/* ---- lifecycle ---- */
 
-/* A socket that is closed with bytes unread resets the connection, and the peer may lose the alert. */
+/* Closing a socket with unread bytes resets the connection, and the peer may then lose the alert. */
 static void let_alert_pass(int fd)
 {
     uint8_t bytes[4096];
@@ -461,8 +463,8 @@ static const struct transport_kind encrypted = {
     .close = tls_close,
 };
 
-/* The certificate must be for this host.  Java's servers end the connection over a name that has other than
- * these letters; an address is no name. */
+/* Requires the certificate to be valid for `host`. Sends SNI only for a name that consists of
+ * HOST_NAME_LETTERS, because Java servers close the connection otherwise, and never for an IP address. */
 static bool expect_host(struct tls_stream *stream, const char *host)
 {
     X509_VERIFY_PARAM *wanted = SSL_get0_param(stream->ssl);

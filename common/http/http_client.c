@@ -90,11 +90,11 @@ void http_url_free(struct http_url *url)
 struct talk {
     struct transport transport;
     int64_t until_us;
-    int cancel_fd; /* -1: none */
+    int cancel_fd; /* -1 if there is none */
     struct buf *reason;
 };
 
-/* PST_TIMEOUT: the time is up, or the request was cancelled. */
+/* Returns PST_TIMEOUT if the time is up or the request was cancelled. */
 static enum pst_status await_socket(const struct talk *talk, int fd, short events)
 {
     int64_t left_us = talk->until_us - clock_monotonic_us(&real_clock);
@@ -109,7 +109,7 @@ static enum pst_status await_socket(const struct talk *talk, int fd, short event
 
 /* ---- connecting ---- */
 
-/* False: errno says why. */
+/* Returns false with errno set. */
 static bool connect_to(const struct talk *talk, const struct addrinfo *address, int *ret_fd)
 {
     int fd = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -168,7 +168,7 @@ static enum pst_status agree(struct talk *talk)
     return status;
 }
 
-/* ---- the request and its answer ---- */
+/* ---- request and response ---- */
 
 static enum pst_status send_text(struct talk *talk, struct str text)
 {

@@ -18,9 +18,10 @@ struct http_url {
     char *target; /* "/path?query" */
 };
 
-/* False: no http or https URL, or no memory.  Call http_url_free in either case. */
+/* Returns false if `text` is not an http or https URL, or if out of memory. Call http_url_free whatever
+ * the result. */
 MUST_CHECK bool http_url_parse(const char *text, struct http_url *ret);
-/* The same for the Location of a redirect from `base`, which may be relative. */
+/* Like http_url_parse, for the Location of a redirect from `base`, which may be relative. */
 MUST_CHECK bool http_url_resolve(const struct http_url *base, const char *location, struct http_url *ret);
 void http_url_free(struct http_url *url);
 
@@ -28,25 +29,25 @@ struct http_client_request {
     const struct http_url *url;
     struct tls_context *tls; /* borrowed; for https */
     const char *headers;     /* lines, each with \r\n, other than Host, Content-Length and Connection */
-    struct str body;         /* null: GET; otherwise POST */
-    int64_t timeout_ms;      /* for everything but the DNS lookup */
+    struct str body;         /* null for GET; otherwise the request is a POST */
+    int64_t timeout_ms;      /* covers everything but the DNS lookup */
     const int *cancel_fd;    /* the request fails when this descriptor becomes readable; may be NULL */
 };
 
 struct http_client_response {
-    int code;                               /* 200 and so on */
-    char location[HTTP_LOCATION_BYTES_MAX]; /* "": the header is missing or too long */
+    int code;                               /* the HTTP status */
+    char location[HTTP_LOCATION_BYTES_MAX]; /* "" if the header is missing or too long */
 };
 
-/* Sends the request and puts the response's body into `body`.  Does not follow redirects.  PST_IO,
- * PST_TIMEOUT, PST_INVALID, PST_FULL, PST_DENIED (TLS), PST_NOMEM: `reason`, which must be empty, says why.
- */
+/* Sends the request and puts the response's body into `body`. Does not follow redirects. On PST_IO,
+ * PST_TIMEOUT, PST_INVALID, PST_FULL, PST_DENIED (TLS) or PST_NOMEM, `reason`, which must be empty, says
+ * why. */
 MUST_CHECK enum pst_status http_client_send(const struct http_client_request *request,
                                             struct http_client_response *ret, struct buf *body,
                                             struct buf *reason);
 
-/* Parses the bytes of a response that have arrived so far; `ended`: no more will.  PST_AGAIN: the response is
- * incomplete; PST_INVALID. */
+/* Parses the bytes of a response that have arrived so far; `ended` means that no more will. Returns
+ * PST_AGAIN if the response is incomplete, or PST_INVALID. */
 MUST_CHECK enum pst_status http_response_read(struct str bytes, bool ended, struct http_client_response *ret,
                                               struct buf *body);
 

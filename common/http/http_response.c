@@ -8,7 +8,7 @@
 
 #define CHUNK_BYTES_MAX HTTP_RESPONSE_BYTES_MAX
 
-/* Takes a line off; its end is \r\n or \n.  False: it has not come whole. */
+/* Takes the next line, which ends with CRLF or LF. Returns false if the line is incomplete. */
 static bool take_http_line(struct str *rest, struct str *ret)
 {
     const char *end = rest->length == 0 ? NULL : memchr(rest->at, '\n', rest->length);
@@ -34,7 +34,7 @@ static bool header_is(struct str line, const char *name, struct str *ret)
     return true;
 }
 
-/* The hexadecimal number a chunk begins with. */
+/* Parses the hexadecimal size at the start of a chunk. */
 static bool read_chunk_size(struct str line, size_t *ret)
 {
     size_t digits = 0;
@@ -61,7 +61,7 @@ static enum pst_status read_chunks(struct str rest, struct buf *ret)
         if (!read_chunk_size(line, &size))
             return PST_INVALID;
         if (size == 0)
-            return PST_OK; /* trailers say nothing we need */
+            return PST_OK; /* trailers are ignored */
         if (rest.length < size)
             return PST_AGAIN;
         buf_append(ret, rest.at, size);

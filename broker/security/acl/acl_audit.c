@@ -8,10 +8,10 @@
 
 #define SITES 64u
 
-/* ---- how often ---- */
+/* ---- rate limits ---- */
 
-/* Each principal has lines of its own, but for a few that share them: one that tries ever new names does not
- * hide what others do. */
+/* Principals are hashed to separate rate limits, so a client that keeps trying new names does not hide
+ * other clients' denials. */
 static struct logger_site sites[SITES];
 
 static uint64_t principal_hash(const struct principal *principal)
@@ -32,13 +32,13 @@ bool acl_audit_is_due(const struct acl_action *action, uint64_t generation, int6
     return audit_is_due(cause_id(action), generation, now_s, ret_repeated);
 }
 
-/* ---- the lines ---- */
+/* ---- log lines ---- */
 
 struct shown_entry {
     char text[4 * sizeof(struct audit_text)];
 };
 
-/* "DENY WRITE on TOPIC PREFIXED pay for User:* from *" */
+/* Formats an ACL as "DENY WRITE on TOPIC PREFIXED pay for User:* from *". */
 static const char *show_entry(const struct acl *acl, struct shown_entry *ret)
 {
     struct audit_text name, principal, host;

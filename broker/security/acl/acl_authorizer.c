@@ -13,8 +13,8 @@
 
 /* ---- reading the current rules ---- */
 
-/* A reader counts itself in, and looks again whether the edition is still the current one: only then will the
- * control thread see the count before it touches the rules. */
+/* The reader increments the count and then checks that the version is still current. Only then is the
+ * control thread certain to see the count before it frees the rules. */
 static struct acl_edition *enter_edition(struct acl_authorizer *authorizer)
 {
     for (;;) {
@@ -35,7 +35,8 @@ static void leave_edition(struct acl_edition *edition)
 
 static struct acl_authorizer *authorizer_of(const struct authorizer *base)
 {
-    return CONTAINER_OF((uintptr_t)base, struct acl_authorizer, base); /* counters and memory change */
+    /* readers update counters and the cache */
+    return CONTAINER_OF((uintptr_t)base, struct acl_authorizer, base);
 }
 
 /* ---- deciding ---- */
@@ -50,7 +51,7 @@ static uint32_t operations_on(const struct authorizer *base, const struct princi
     struct acl_edition *edition;
     uint16_t operations;
 
-    if (str_is_null(name)) /* an optional name that a request has left out */
+    if (str_is_null(name)) /* the request omitted an optional name */
         return 0;
     if (!acl_cache_get(authorizer->cache, &hash, &operations)) {
         edition = enter_edition(authorizer);
@@ -109,8 +110,8 @@ static void audit(const struct authorizer *base, int16_t api_key, const struct p
 
 /* ---- following the metadata.  Thread: control ---- */
 
-/* Takes over the rules, NULL as well.  Waits for threads that still read those before the current ones: a few
- * microseconds at most. */
+/* Takes ownership of `rules`, which may be NULL. Waits, for a few microseconds at most, for threads that
+ * still read the previous version. */
 static void publish_rules(struct acl_authorizer *authorizer, struct acl_rules *rules)
 {
     unsigned next = 1 - atomic_load(&authorizer->current);
@@ -135,7 +136,7 @@ static bool add_rule(void *arg, const struct acl *acl)
     return acl_rules_add(arg, acl) == PST_OK;
 }
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 static struct acl_rules *rules_of_image(const struct acl_authorizer *authorizer,
                                         const struct metadata_image *image)
 {
@@ -156,7 +157,7 @@ static bool changes_entries(const struct metadata_delta *delta)
     return false;
 }
 
-/* Takes out, or puts in, what the records said before, or say after. */
+/* Removes the ACLs as they were before the delta or, with `add`, adds them as they are after it. */
 static enum pst_status apply_records(struct acl_authorizer *authorizer, struct acl_rules *rules,
                                      const struct metadata_delta *delta, bool add)
 {
@@ -200,7 +201,7 @@ void acl_authorizer_follow(void *arg, const struct metadata_image *image, const 
     publish_rules(authorizer, rules);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 enum pst_status acl_authorizer_new(const struct broker_options *options, struct acl_authorizer **ret)
 {

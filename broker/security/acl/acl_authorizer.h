@@ -1,6 +1,6 @@
-/* Kafka's StandardAuthorizer: access control entries of the metadata, and super users.
+/* The equivalent of Kafka's StandardAuthorizer: enforces the ACLs in the metadata, and super.users.
  *
- * Threads: acl_authorizer_follow: control; decisions: any, without locks. */
+ * Threads: acl_authorizer_follow runs on the control thread. Any thread may make decisions, without locks. */
 #ifndef PENSTOCK_BROKER_SECURITY_ACL_ACL_AUTHORIZER_H
 #define PENSTOCK_BROKER_SECURITY_ACL_ACL_AUTHORIZER_H
 
@@ -10,28 +10,29 @@
 
 struct arena;
 
-/* Rules that were published, and how many threads are looking something up in them. */
+/* A published version of the rules, and the number of threads that are reading it. */
 struct acl_edition {
-    struct acl_rules *rules; /* NULL: memory was out, nobody may do anything */
+    struct acl_rules *rules; /* NULL after running out of memory: everything is denied */
     _Atomic unsigned readers;
 };
 
-/* All but `base` is private. */
+/* Every field except `base` is private. */
 struct acl_authorizer {
     struct authorizer base;
     const struct broker_options *options;
-    struct acl_edition editions[2]; /* one is current, the other gives way to the next */
+    struct acl_edition editions[2]; /* one is current; the next update replaces the other */
     _Atomic unsigned current;
-    _Atomic uint64_t generation; /* of remembered decisions; raised once the rules are current */
+    _Atomic uint64_t generation; /* invalidates the cache; incremented after new rules are published */
     struct acl_cache *cache;
     struct arena *scratch; /* control thread */
 };
 
-/* The options are borrowed for life.  *ret NULL: they ask for no authorizer, everybody may do everything. */
+/* Borrows `options` for the authorizer's lifetime. Sets *ret to NULL, which allows everything, if no
+ * authorizer is configured. */
 MUST_CHECK enum pst_status acl_authorizer_new(const struct broker_options *options,
                                               struct acl_authorizer **ret);
-void acl_authorizer_free(struct acl_authorizer *authorizer); /* NULL is fine */
-/* A metadata_subscriber; `delta` NULL: the first image. */
+void acl_authorizer_free(struct acl_authorizer *authorizer); /* accepts NULL */
+/* A metadata_subscriber. `delta` is NULL for the first image. */
 void acl_authorizer_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta);
 
 #endif

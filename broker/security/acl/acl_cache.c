@@ -10,11 +10,11 @@
 #define ANSWER_BITS    UINT64_C(0xffff)
 #define TEXT_BYTES_MAX 256u
 
-/* Each half says which question it belongs to.  Of two halves that were written by two threads at once, the
- * second fits the first with a chance of 1 in 2^48. */
+/* Each half holds part of the key's hash. If two threads write a slot at once, the mixed halves match a
+ * key with a probability of 1 in 2^48. */
 struct answer {
     _Atomic uint64_t low;
-    _Atomic uint64_t high; /* the last 16 bits are the operations */
+    _Atomic uint64_t high; /* the low 16 bits are the operations */
 };
 
 struct acl_cache {
@@ -40,7 +40,7 @@ void acl_cache_free(struct acl_cache *cache)
     free(cache);
 }
 
-/* A short text itself, of a long one the hash. */
+/* Writes a short string itself, and the hash of a long one. */
 static uint8_t *put_question_text(const struct acl_cache *cache, uint8_t *at, struct str text)
 {
     struct hash128 hash;

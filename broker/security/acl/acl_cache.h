@@ -1,7 +1,7 @@
-/* Remembers what the rules allowed, so that asking again costs one look-up.
+/* Caches authorization decisions, so that a repeated check costs one lookup.
  *
- * It keeps 112 bits of a keyed hash instead of the question, so answers cannot be mixed up on purpose, nor in
- * practice by chance.  A fixed number of answers fits; newer ones take the place of older ones.
+ * It stores 112 bits of a keyed hash instead of the key, so a client cannot force a collision, and chance
+ * collisions are negligible. The size is fixed; new entries replace old ones.
  *
  * Threads: any, without locks. */
 #ifndef PENSTOCK_BROKER_SECURITY_ACL_ACL_CACHE_H
@@ -14,19 +14,19 @@
 
 struct acl_cache;
 
-struct acl_cache *acl_cache_new(void); /* NULL: out of memory */
+struct acl_cache *acl_cache_new(void); /* NULL if out of memory */
 void acl_cache_free(struct acl_cache *cache);
 
-/* What `principal` may do to a resource, as the rules of this generation have it. */
+/* Identifies a decision: a principal and a resource, under one generation of the rules. */
 struct acl_question {
     uint64_t generation;
     const struct principal *principal;
-    uint16_t resource; /* its type, or any other number that tells questions apart */
+    uint16_t resource; /* the resource type, or another number that distinguishes keys */
     struct str name;
 };
 
 struct hash128 acl_cache_hash(const struct acl_cache *cache, const struct acl_question *question);
-/* False: not known. */
+/* Returns false on a cache miss. */
 bool acl_cache_get(const struct acl_cache *cache, const struct hash128 *hash, uint16_t *ret_operations);
 void acl_cache_put(struct acl_cache *cache, const struct hash128 *hash, uint16_t operations);
 

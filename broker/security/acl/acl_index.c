@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #define KEY_BYTES_MAX   (1u << 20)
-#define KEY_PLACE_BYTES (1 + sizeof(uint32_t)) /* type of the resource, length of the host */
+#define KEY_PLACE_BYTES (1 + sizeof(uint32_t)) /* the resource type and the length of the host */
 
 /* ---- grants ---- */
 
@@ -55,7 +55,7 @@ static struct str grantee_key(const void *value)
 
 static const struct shared_map_kind grantee_kind = {grantee_key, grantee_ref, grantee_unref};
 
-/* The key of a grantee, but for the principal at its end. */
+/* Writes a grantee's key, up to the principal at its end. */
 static void begin_key(struct buf *key, int resource, struct str host)
 {
     buf_reset(key);
@@ -104,7 +104,7 @@ static struct acl_grantee *grantee_copy(const struct acl_grantee *from, uint64_t
     return grantee;
 }
 
-/* The grantee that this index may change, made on first use.  *ret is borrowed. */
+/* Finds a grantee that this index may change, creating or copying it on first use. *ret is borrowed. */
 static enum pst_status own_grantee(struct acl_index *index, struct str key, struct str host,
                                    struct acl_grantee **ret)
 {
@@ -130,7 +130,7 @@ struct acl_subnet {
     _Atomic unsigned references;
     uint32_t entry_count;
     struct subnet range;
-    struct str host; /* as the entries spell it */
+    struct str host; /* as the ACLs spell it */
 };
 
 static void acl_subnet_ref(void *value)
@@ -151,7 +151,7 @@ static struct str acl_subnet_host(const void *value)
 
 static const struct shared_map_kind subnet_kind = {acl_subnet_host, acl_subnet_ref, acl_subnet_unref};
 
-/* Counts one entry more (`by` 1) or less (-1) with this host, if the host is a subnet. */
+/* If the host is a subnet, adds `by` (1 or -1) to its count of ACLs. */
 static enum pst_status count_subnet(struct acl_index *index, struct str host, int by)
 {
     const struct acl_subnet *old;
@@ -176,7 +176,7 @@ static enum pst_status count_subnet(struct acl_index *index, struct str host, in
     return status;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 void acl_index_init(struct acl_index *index, bool counts_all)
 {
@@ -203,7 +203,7 @@ void acl_index_drop(struct acl_index *index)
 
 /* ---- changing ---- */
 
-/* One prefix of this length more (`by` 1) or less (-1). */
+/* Adds `by` (1 or -1) to the count of prefixes with this length. */
 static enum pst_status count_length(struct acl_grantee *grantee, size_t length, int by)
 {
     struct acl_prefix_length *lengths;
@@ -230,14 +230,14 @@ static enum pst_status count_length(struct acl_grantee *grantee, size_t length, 
     return PST_OK;
 }
 
-/* The operation of an entry.  0: a later version made it, and knows more of them than we do; it counts as an
- * entry, and nobody asks for what it allows. */
+/* Returns the bit of the ACL's operation, or 0 for an operation that only a later version knows. Such an
+ * ACL still covers its resource, but no request needs its operation. */
 static uint16_t entry_bit(const struct acl *acl)
 {
     return acl->operation < 0 || acl->operation > ACL_OPERATION_MAX ? 0 : (uint16_t)ACL_BIT(acl->operation);
 }
 
-/* Puts the entry into the grant for its name (`by` 1), or takes it out (-1). */
+/* Adds the ACL to the grant for its name if `by` is 1, or removes it if `by` is -1. */
 static enum pst_status change_grant(struct acl_grantee *grantee, const struct acl *acl, int by)
 {
     struct shared_map *grants = acl->pattern == ACL_PREFIXED ? &grantee->prefixes : &grantee->literals;
@@ -280,7 +280,7 @@ static enum pst_status change_grantee(struct acl_index *index, struct str key, s
     return status;
 }
 
-/* Whether the entry is not there yet (`by` 1), or is there (-1). */
+/* Whether adding (`by` is 1) or removing (-1) the ACL would change the index. */
 static bool is_change(const struct acl_index *index, struct str key, const struct acl *acl, int by)
 {
     const struct acl_grantee *grantee = shared_map_find(&index->grantees, key);
@@ -333,7 +333,7 @@ enum pst_status acl_index_remove(struct acl_index *index, const struct acl *acl)
 
 static const struct acl_grantee *grantee_find(const struct acl_index *index, const struct buf *key)
 {
-    BUG_ON(key->status != PST_OK); /* nothing works without these few hundred bytes */
+    BUG_ON(key->status != PST_OK); /* no decision is possible without these few hundred bytes */
     return shared_map_find(&index->grantees, buf_view(key));
 }
 
@@ -341,7 +341,7 @@ struct grantee_search {
     const struct acl_index *index;
     const struct principal *principal;
     int resource;
-    struct subnet address; /* of the principal */
+    struct subnet address; /* the principal's address */
     struct buf key;
     const struct acl_grantee **found;
     unsigned count;
@@ -381,7 +381,7 @@ const struct acl_grantee **acl_index_find(const struct acl_index *index, const s
     struct grantee_search search = {.index = index, .principal = principal, .resource = resource};
 
     search.found = malloc(2 * (2 + index->subnets.count) * sizeof(const struct acl_grantee *));
-    BUG_ON(search.found == NULL); /* as for the key */
+    BUG_ON(search.found == NULL); /* as in grantee_find */
     buf_init(&search.key, KEY_BYTES_MAX);
     search_host(&search, principal->host);
     search_host(&search, STR_LITERAL(ACL_EVERYWHERE));

@@ -1,8 +1,8 @@
-/* Access control entries, found by whom and what they are about: the inside of acl_rules.
+/* The index behind acl_rules: finds ACLs by principal, host and resource.
  *
- * Copies share what does not change, so that neither a copy nor a change costs more for many entries.
+ * Copies share their unchanged parts, so copying or changing an index stays cheap with many ACLs.
  *
- * Threads: an index that is being changed belongs to one thread; others may be read by any. */
+ * Threads: an index that is being changed belongs to one thread; any thread may read the others. */
 #ifndef PENSTOCK_BROKER_SECURITY_ACL_ACL_INDEX_H
 #define PENSTOCK_BROKER_SECURITY_ACL_ACL_INDEX_H
 
@@ -12,7 +12,7 @@
 
 #include <stdatomic.h>
 
-/* What the entries of one grantee say about one name, or one beginning of names. */
+/* The combined ACLs of one grantee for one resource name or prefix. */
 struct acl_grant {
     _Atomic unsigned references;
     uint32_t entry_count;
@@ -24,14 +24,13 @@ struct acl_grant {
 
 struct acl_prefix_length {
     uint32_t length;
-    uint32_t count; /* of prefixes that are so long */
+    uint32_t count; /* the number of prefixes with this length */
 };
 
-/* One principal at one host, either of which may stand for all, and what it has about resources of one type.
- */
+/* The ACLs of one principal at one host for one resource type. Principal and host may be wildcards. */
 struct acl_grantee {
     _Atomic unsigned references;
-    uint64_t owner;             /* number of the index that may change it */
+    uint64_t owner;             /* `number` of the index that may change this grantee */
     struct shared_map literals; /* struct acl_grant, by name */
     struct shared_map prefixes;
     struct acl_prefix_length *lengths; /* ascending */
@@ -44,27 +43,27 @@ struct acl_grantee {
 struct acl_index {
     uint64_t number;
     struct shared_map grantees;
-    struct shared_map subnets; /* the hosts of entries that are in CIDR notation */
-    bool counts_all;           /* acl_index_covers has an answer */
+    struct shared_map subnets; /* the ACL hosts that are in CIDR notation */
+    bool counts_all;           /* also index each ACL for acl_index_covers */
 };
 
 void acl_index_init(struct acl_index *index, bool counts_all);
 void acl_index_copy(struct acl_index *to, const struct acl_index *from);
 void acl_index_drop(struct acl_index *index);
 
-/* PST_EXISTS or PST_NOT_FOUND: nothing changed.  PST_NOMEM: the index is good for acl_index_drop only. */
+/* PST_EXISTS and PST_NOT_FOUND mean that nothing changed. After PST_NOMEM the index can only be dropped. */
 MUST_CHECK enum pst_status acl_index_add(struct acl_index *index, const struct acl *acl);
 MUST_CHECK enum pst_status acl_index_remove(struct acl_index *index, const struct acl *acl);
 
-/* The grantees whose entries apply to the principal: itself and everybody, each at its address, in the
- * subnets that hold its address, and everywhere.  The caller frees the array. */
+/* Returns the grantees whose ACLs apply to the principal: its own name and the wildcard, each for its
+ * address, for the subnets that contain its address, and for all hosts. The caller frees the array. */
 const struct acl_grantee **acl_index_find(const struct acl_index *index, const struct principal *principal,
                                           int resource, unsigned *ret_count);
 
-/* Whether there is an entry for anybody that covers the name. */
+/* Whether an ACL of any principal covers the name. */
 bool acl_index_covers(const struct acl_index *index, int resource, struct str name);
 
-/* The next grant that covers the name: walk with *cursor = 0 until it is NULL. */
+/* Returns the next grant that covers the name, or NULL after the last. Start with *cursor = 0. */
 const struct acl_grant *acl_next_covering(const struct acl_grantee *grantee, struct str name,
                                           unsigned *cursor);
 

@@ -7,7 +7,7 @@
 #define EVERY_OPERATION UINT32_MAX
 
 struct acl_rules {
-    struct acl_index index; /* counts all when the rules are open */
+    struct acl_index index; /* has counts_all set if the rules are open */
     struct str super_users;
 };
 
@@ -50,7 +50,7 @@ enum pst_status acl_rules_remove(struct acl_rules *rules, const struct acl *acl)
     return acl_index_remove(&rules->index, acl);
 }
 
-/* ---- about one resource ---- */
+/* ---- deciding for one resource ---- */
 
 static bool is_super_user(const struct acl_rules *rules, const struct principal *principal)
 {
@@ -67,13 +67,13 @@ static bool is_super_user(const struct acl_rules *rules, const struct principal 
     return false;
 }
 
-/* Whether everybody may use the resource because no entry is about it. */
+/* Whether every principal may use the resource because no ACL covers it. */
 static bool is_open(const struct acl_rules *rules, enum acl_resource resource, struct str name)
 {
     return rules->index.counts_all && !acl_index_covers(&rules->index, resource, name);
 }
 
-/* What an ALLOW for these operations permits. */
+/* Returns the operations that an ALLOW for `operations` permits, including implied ones. */
 static uint32_t all_allowed(uint32_t operations)
 {
     const uint32_t describing =
@@ -88,7 +88,7 @@ static uint32_t all_allowed(uint32_t operations)
     return operations;
 }
 
-/* What a DENY for these operations forbids. */
+/* Returns the operations that a DENY for `operations` forbids. */
 static uint32_t all_denied(uint32_t operations)
 {
     return (operations & ACL_BIT(ACL_ALL)) != 0 ? EVERY_OPERATION : operations;
@@ -117,9 +117,9 @@ uint32_t acl_rules_allowed(const struct acl_rules *rules, const struct principal
     return all_allowed(allowed) & ~all_denied(denied);
 }
 
-/* ---- why ---- */
+/* ---- explaining a decision ---- */
 
-/* Of the operations that a grant's entries have, the one that permits or forbids what was asked for. */
+/* Returns which of a grant's `operations` permits or forbids the requested one. */
 static int8_t deciding_operation(uint32_t operations, enum acl_operation asked)
 {
     int8_t operation = ACL_READ;
@@ -178,7 +178,7 @@ void acl_rules_explain(const struct acl_rules *rules, const struct principal *pr
         ret->allowed = is_open(rules, resource, name);
 }
 
-/* ---- about any resource ---- */
+/* ---- deciding for any resource ---- */
 
 struct any_question {
     const struct acl_grantee **grantees;
@@ -193,7 +193,7 @@ static bool is_denied(const struct shared_map *grants, struct str name, uint32_t
     return grant != NULL && (grant->denied & wanted) != 0;
 }
 
-/* Whether a DENY takes away all that the grant gives. */
+/* Whether a DENY cancels everything that the grant allows. */
 static bool is_overruled(const struct any_question *question, const struct acl_grant *grant)
 {
     struct str name = grant->name;
@@ -212,7 +212,7 @@ static bool is_overruled(const struct any_question *question, const struct acl_g
     return false;
 }
 
-/* True goes on with the search. */
+/* Returns true to continue the search. */
 static bool gives_nothing(void *arg, void *value)
 {
     const struct any_question *question = arg;
@@ -245,7 +245,7 @@ bool acl_rules_allow_any(const struct acl_rules *rules, const struct principal *
     struct any_question question = {.wanted = ACL_BIT(operation) | ACL_BIT(ACL_ALL)};
     bool found;
 
-    /* Kafka asks about a resource of this name first, for the sake of super users and open rules. */
+    /* Kafka first checks a resource with this name, which handles super users and open rules. */
     if ((acl_rules_allowed(rules, principal, resource, STR_LITERAL("hardcode")) & ACL_BIT(operation)) != 0)
         return true;
     question.grantees = acl_index_find(&rules->index, principal, resource, &question.count);

@@ -3,8 +3,8 @@
 #include <arpa/inet.h>
 #include <string.h>
 
-/* Takes the decimal number at the front of *text.  Leading zeros do not make it octal.  -1: none up to max.
- */
+/* Consumes the decimal number at the start of *text; leading zeros do not make it octal. Returns -1 if
+ * there is no number or it exceeds `max`. */
 static int take_decimal(struct str *text, int max)
 {
     size_t digits = 0;
@@ -34,7 +34,7 @@ static bool parse_ipv4(struct str text, uint8_t *ret)
     return text.length == 0;
 }
 
-/* Brackets and a scope ("%eth0") are no part of the address. */
+/* Ignores brackets and a scope ("%eth0"). */
 static bool parse_ipv6(struct str text, uint8_t *ret)
 {
     char copy[INET6_ADDRSTRLEN];
@@ -69,7 +69,7 @@ bool subnet_parse(struct str text, struct subnet *ret)
     if (slash == NULL || !subnet_of_address(str_of_bytes(text.at, (size_t)(slash - text.at)), ret))
         return false;
     length = str_of_bytes(slash + 1, text.length - (size_t)(slash + 1 - text.at));
-    if (length.length > 0 && length.at[0] == '+') /* Java's parser of integers allows it */
+    if (length.length > 0 && length.at[0] == '+') /* Java's integer parser allows it */
         length = str_of_bytes(length.at + 1, length.length - 1);
     bits = take_decimal(&length, ret->prefix_bits);
     if (bits < 0 || length.length > 0)

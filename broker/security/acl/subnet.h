@@ -1,4 +1,5 @@
-/* Ranges of IP addresses in CIDR notation, which an ACL may have as its host (Kafka 4.4).  Pure. */
+/* IP address ranges in CIDR notation, which an ACL may have as its host (Kafka 4.4). The functions are
+ * pure. */
 #ifndef PENSTOCK_BROKER_SECURITY_ACL_SUBNET_H
 #define PENSTOCK_BROKER_SECURITY_ACL_SUBNET_H
 
@@ -13,11 +14,12 @@ struct subnet {
     uint8_t prefix_bits;
 };
 
-/* "10.0.0.0/8" or "2001:db8::/32", in every spelling that Kafka's controller accepts.  False: it is none. */
+/* Parses "10.0.0.0/8" or "2001:db8::/32", in every spelling that Kafka's controller accepts. Returns false
+ * if `text` is not a subnet. */
 bool subnet_parse(struct str text, struct subnet *ret);
-/* The subnet that holds only this address.  False: the text is no IP address. */
+/* Makes the subnet that contains only this address. Returns false if `text` is not an IP address. */
 bool subnet_of_address(struct str text, struct subnet *ret);
-/* An IPv4 subnet holds no IPv6 address, and the other way round. */
+/* An IPv4 subnet contains no IPv6 address, and vice versa. */
 bool subnet_contains(const struct subnet *subnet, const struct subnet *address);
 
 #endif

@@ -12,15 +12,15 @@
 
 #define RSA_BITS_MIN         2048
 #define COORDINATE_BYTES_MAX 66
-#define KEYS_TRIED_MAX       8    /* for a token that names none */
-#define SIGNATURE_BYTES_MAX  2048 /* of 16384 bits */
+#define KEYS_TRIED_MAX       8    /* for a token without a key id */
+#define SIGNATURE_BYTES_MAX  2048 /* for a key of 16384 bits */
 #define SET_VALUES_MAX       (32 * JWKS_KEYS_MAX)
 
 struct jwks_key {
-    char *id;        /* NULL: none */
-    char *algorithm; /* the only one it is for; NULL: any that fits */
+    char *id;        /* NULL if the key has no id */
+    char *algorithm; /* the only algorithm that the key is for; NULL allows any that fits */
     EVP_PKEY *key;
-    const struct curve *curve; /* NULL: RSA */
+    const struct curve *curve; /* NULL for RSA */
 };
 
 struct jwks {
@@ -45,8 +45,8 @@ static const struct curve edwards = {"OKP", NULL, 0};
 
 static const struct algorithm {
     const char *name;
-    const EVP_MD *(*hash)(void); /* NULL: part of the signature scheme */
-    const struct curve *curve;   /* NULL: RSA */
+    const EVP_MD *(*hash)(void); /* NULL if the signature scheme includes the hash */
+    const struct curve *curve;   /* NULL for RSA */
     int padding;
 } algorithms[] = {
     {"RS256", EVP_sha256, NULL, RSA_PKCS1_PADDING},
@@ -77,7 +77,7 @@ static EVP_PKEY *key_of_parameters(const char *kind, OSSL_PARAM_BLD *builder)
     return key;
 }
 
-/* NULL: the member is missing or not base64. */
+/* Returns NULL if the field is missing or not base64. */
 static BIGNUM *number_member(const json_t *jwk, const char *name)
 {
     size_t length = 0;
@@ -174,7 +174,7 @@ static bool is_for_signatures(const json_t *jwk)
     return verifies && (str_is_null(use) || str_equal_text(use, "sig"));
 }
 
-/* Adds the key if tokens may be signed with it.  False: out of memory. */
+/* Adds the key if it can verify tokens. Returns false if out of memory. */
 static bool add_key(struct jwks *keys, const json_t *jwk)
 {
     struct str kind = jwt_member_string(jwk, "kty");
@@ -266,7 +266,8 @@ void jwks_unref(struct jwks *keys)
 
 /* ---- signatures ---- */
 
-/* Two numbers of equal length side by side become what OpenSSL wants.  Returns its length; 0: failed. */
+/* Converts the concatenated numbers r and s to the DER form that OpenSSL expects. Returns its length, or 0
+ * on failure. */
 static size_t encode_points(const struct curve *curve, struct str signature, uint8_t to[SIGNATURE_BYTES_MAX])
 {
     const uint8_t *at = (const uint8_t *)signature.at;
@@ -282,7 +283,7 @@ static size_t encode_points(const struct curve *curve, struct str signature, uin
     s = BN_bin2bn(at + half, (int)half, NULL);
     if (pair != NULL && r != NULL && s != NULL && ECDSA_SIG_set0(pair, r, s) == 1) {
         length = i2d_ECDSA_SIG(pair, &to);
-        r = s = NULL; /* the pair's */
+        r = s = NULL; /* `pair` owns them now */
     }
     BN_free(r);
     BN_free(s);
@@ -295,7 +296,7 @@ static bool has_signed(const struct jwks_key *key, const struct algorithm *algor
 {
     uint8_t encoded[SIGNATURE_BYTES_MAX];
     EVP_MD_CTX *context = EVP_MD_CTX_new();
-    EVP_PKEY_CTX *options = NULL; /* the context's */
+    EVP_PKEY_CTX *options = NULL; /* owned by `context` */
     bool fits;
 
     if (key->curve != NULL && key->curve != &edwards)
@@ -309,7 +310,7 @@ static bool has_signed(const struct jwks_key *key, const struct algorithm *algor
            EVP_DigestVerify(context, (const uint8_t *)signature.at, signature.length,
                             (const uint8_t *)text.at, text.length) == 1;
     EVP_MD_CTX_free(context);
-    ERR_clear_error(); /* whoever uses TLS on this thread takes old errors for his own */
+    ERR_clear_error(); /* a TLS call on this thread would take leftover errors for its own */
     return fits;
 }
 

@@ -7,7 +7,7 @@
 #include "common/auth/tls_store.h"
 #include "common/buf.h"
 
-/* The path of a file: URL, inside of `url`; NULL for other URLs. */
+/* Returns the path of a file: URL as a pointer into `url`, or NULL for other URLs. */
 const char *jwks_file_path(const char *url);
 /* Whether jwks_fetch understands the URL. */
 bool jwks_is_url(const char *url);

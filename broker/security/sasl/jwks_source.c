@@ -15,34 +15,34 @@
 #define SETTINGS_BYTES_MAX (8u << 20)
 #define PROBLEM_BYTES_MAX  1024u
 #define MISSES_MAX         16
-#define MISS_ID_BYTES_MAX  1000 /* longer ones are nobody's */
+#define MISS_ID_BYTES_MAX  1000 /* no real key id is longer */
 #define MISS_INTERVAL_US   60000000
 #define FETCH_INTERVAL_US  1000000
 #define FILE_REFRESH_MS    1000
-#define PAUSE_MS_MIN       100 /* whatever the settings say */
+#define PAUSE_MS_MIN       100 /* overrides smaller settings */
 
 struct miss {
     uint64_t hash;
-    int64_t until_us; /* 0: free */
+    int64_t until_us; /* 0 if the slot is free */
 };
 
 struct jwks_source {
-    struct arena *texts; /* of the settings */
+    struct arena *texts; /* holds the strings of the settings */
     const char *url;
     struct tls_store trust;
     int64_t refresh_ms;
     int64_t retry_ms;
     int64_t retry_ms_max;
-    pthread_mutex_t lock; /* a leaf: guards the next two */
-    struct jwks *keys;    /* NULL: the file cannot be read */
+    pthread_mutex_t lock; /* a leaf lock; guards the next two fields */
+    struct jwks *keys;    /* NULL if the file cannot be read */
     struct miss misses[MISSES_MAX];
-    int miss_fd;  /* readable: a token has named an unknown key */
-    int stop_fd;  /* readable: the thread must end */
-    bool running; /* the thread */
+    int miss_fd;  /* readable when a token has named an unknown key */
+    int stop_fd;  /* readable when the thread must stop */
+    bool running; /* the thread has been started */
     pthread_t thread;
-    /* of the thread; before it runs: of jwks_source_start */
-    struct buf document; /* what `keys` was parsed from */
-    int64_t pause_ms;    /* after the last failure; 0: it went well */
+    /* Owned by the thread, or by jwks_source_start before the thread runs. */
+    struct buf document; /* the source of `keys` */
+    int64_t pause_ms;    /* the delay after the last failure; 0 after a success */
 };
 
 /* ---- keys ---- */
@@ -68,7 +68,7 @@ static void set_keys(struct jwks_source *source, struct jwks *keys)
     jwks_unref(old);
 }
 
-/* Whether the name was not asked for lately; the oldest is forgotten for it. */
+/* Returns false if this key id was reported recently. Otherwise records it in place of the oldest one. */
 static bool note_miss(struct jwks_source *source, struct str key_id)
 {
     int64_t now_us = clock_monotonic_us(&real_clock);
@@ -136,7 +136,7 @@ static void note_failure(struct jwks_source *source, struct str problem)
 
     if (is_file)
         set_keys(source, NULL);
-    if (source->pause_ms == 0) /* one line for all that follow each other */
+    if (source->pause_ms == 0) /* log only the first of consecutive failures */
         LOG_WARN("jwks.failed", "url=%s reason=\"%.*s\" text=\"%s\"", source->url, STR_FORMAT(problem),
                  is_file ? "every token is refused until the file is repaired" : "the old keys stay in use");
     source->pause_ms = source->pause_ms == 0 ? source->retry_ms : source->pause_ms * 2;
@@ -146,7 +146,8 @@ static void note_failure(struct jwks_source *source, struct str problem)
         source->pause_ms = source->retry_ms_max;
 }
 
-/* Sleeps until the next fetch is due; an unknown key brings that forward.  False: the thread must end. */
+/* Sleeps until the next fetch is due; an unknown key brings that forward. Returns false if the thread must
+ * stop. */
 static bool await_refresh(const struct jwks_source *source)
 {
     int64_t since_us = clock_monotonic_us(&real_clock);
@@ -186,7 +187,7 @@ static void *run_source(void *arg)
     return NULL;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 enum pst_status jwks_source_start(struct jwks_source *source, struct buf *reason)
 {
@@ -233,7 +234,7 @@ static int64_t clamp_pause_ms(int64_t pause_ms, const char *url)
     return pause_ms > PAUSE_MS_MIN ? pause_ms : PAUSE_MS_MIN;
 }
 
-/* NULL for NULL. */
+/* Replaces *text, unless it is NULL, with a copy. Returns false if out of memory. */
 static bool keep_setting(struct jwks_source *source, const char **text)
 {
     const char *from = *text;

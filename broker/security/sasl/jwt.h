@@ -21,17 +21,18 @@ struct jwt {
     struct str signed_text; /* header and claims */
 };
 
-/* False: the token does not have three parts. */
+/* Returns false if the token does not have three parts. */
 MUST_CHECK bool jwt_split(struct str token, struct jwt *ret);
-/* Decodes the header or the claims; json_decref the result.  `flags` are json_loadb's.  NULL: the part is no
- * JSON object or is too large, or memory is short. */
+/* Decodes the header or the claims; the caller calls json_decref. `flags` are those of json_loadb. Returns
+ * NULL if the part is not a JSON object or is too large, or if out of memory. */
 json_t *jwt_read_part(struct str part, size_t flags);
-/* The same for plain JSON with at most `values_max` values.  On failure ret_error->text says why. */
+/* Like jwt_read_part, for plain JSON with at most `values_max` values. On failure ret_error->text says
+ * why. */
 json_t *jwt_read_object(struct str text, size_t values_max, size_t flags, json_error_t *ret_error);
 
-/* NULL: the member is missing or null. */
+/* Returns NULL if the field is missing or null. */
 json_t *jwt_member(const json_t *object, const char *name);
-/* A view of a string value; null for other values and for NULL. */
+/* Returns a view of a string value, or a null str for other values and for NULL. */
 struct str jwt_string(const json_t *value);
 
 static inline struct str jwt_member_string(const json_t *object, const char *name)
@@ -39,8 +40,9 @@ static inline struct str jwt_member_string(const json_t *object, const char *nam
     return jwt_string(json_object_get(object, name));
 }
 
-/* Decodes base64url without padding (RFC 7515) into a malloc'ed block.  `lenient`: the standard alphabet and
- * padding are accepted too.  NULL: the text is null or not base64, or memory is short. */
+/* Decodes base64url without padding (RFC 7515) into a block that the caller frees. With `lenient`, also
+ * accepts the standard alphabet and padding. Returns NULL if `text` is null or not base64, or if out of
+ * memory. */
 uint8_t *jwt_decode(struct str text, bool lenient, size_t *ret_length);
 
 #endif

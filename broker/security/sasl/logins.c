@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static enum pst_status check_http_auth_listener(const struct broker_options *options,
                                                 const struct listener_addresses *listeners,
@@ -109,7 +109,7 @@ const struct login_mechanism *logins_find(const struct listener_logins *logins, 
     return NULL;
 }
 
-/* ---- without an exchange of tokens ---- */
+/* ---- HTTP, which has no SASL exchange ---- */
 
 static struct principal *principal_of(struct str user, struct str host)
 {

@@ -1,7 +1,7 @@
-/* How clients log in: what each listener asks of them, and the accounts they may use (SASL).
+/* SASL authentication: the mechanisms of each listener, and the credentials that they accept.
  *
- * Threads: logins_new, logins_free: the one that starts and stops the broker; logins_follow: control; what
- * they made: any. */
+ * Threads: logins_new and logins_free run on the thread that starts and stops the broker, and
+ * logins_follow on the control thread. The rest runs on any thread. */
 #ifndef PENSTOCK_BROKER_SECURITY_SASL_LOGINS_H
 #define PENSTOCK_BROKER_SECURITY_SASL_LOGINS_H
 
@@ -18,36 +18,36 @@ struct logins;
 
 struct login_mechanism {
     struct sasl_mechanism *sasl;
-    int64_t session_ms_max; /* then the client has to log in again; 0 and below: never */
+    int64_t session_ms_max; /* the client must re-authenticate after this time; 0 or less means never */
 };
 
-/* What one listener asks of its clients. */
+/* The SASL settings of one listener. */
 struct listener_logins {
-    bool needed; /* nothing is served before a login */
+    bool needed; /* clients must authenticate before other requests */
     struct login_mechanism mechanisms[LOGIN_MECHANISMS_MAX];
     unsigned mechanism_count;
-    int64_t frame_bytes_max; /* before the login */
-    int64_t refusal_ms;      /* a refusal waits so long for its answer */
+    int64_t frame_bytes_max; /* applies until the client has authenticated */
+    int64_t refusal_ms;      /* the delay before the response to a failed authentication */
 };
 
-/* Opens neither files nor sockets.  Listeners and options are borrowed during the call.  PST_INVALID:
- * *messages names the setting. */
+/* Opens neither files nor sockets. Borrows `listeners` and `options` only during the call. On PST_INVALID,
+ * `messages` names the setting. */
 MUST_CHECK enum pst_status logins_new(const struct broker_options *options,
                                       const struct listener_addresses *listeners, struct logins **ret,
                                       struct buf *messages);
-/* Gets the keys that tokens are signed with, before anybody logs in; may wait for the network.  Any other
- * status than PST_OK: *messages says where they are not. */
+/* Fetches the keys for signed tokens; call it before any client authenticates. May wait for the network.
+ * On failure, `messages` names the URL and the reason. */
 MUST_CHECK enum pst_status logins_start(struct logins *logins, struct buf *messages);
-void logins_free(struct logins *logins); /* NULL is fine */
-/* A metadata_subscriber; `delta` NULL: the first image. */
+void logins_free(struct logins *logins); /* accepts NULL */
+/* A metadata_subscriber. `delta` is NULL for the first image. */
 void logins_follow(void *arg, const struct metadata_image *image, const struct metadata_delta *delta);
 
-/* `logins` NULL: no listener asks for anything. */
+/* If `logins` is NULL, no listener uses SASL. */
 const struct listener_logins *logins_of_listener(const struct logins *logins, unsigned listener);
-/* NULL: the listener has no mechanism of this name. */
+/* Returns NULL if the listener has no mechanism with this name. */
 const struct login_mechanism *logins_find(const struct listener_logins *logins, struct str name);
 
-/* Whether a user of this name can be served: permissions for "*" are for everybody. */
+/* Whether this is a valid user name. "*" is not, because it is the wildcard in ACLs. */
 static inline bool login_may_be_called(struct str user)
 {
     return !str_equal_text(user, "*");
@@ -55,17 +55,18 @@ static inline bool login_may_be_called(struct str user)
 
 /* ---- for HTTP, which has no SASL exchange ---- */
 
-/* The index of the listener whose authentication HTTP uses.  PST_INVALID: penstock.http.auth.listener names
- * none, and `reason` says so. */
+/* Finds the index of the listener whose authentication HTTP uses. Returns PST_INVALID, with a `reason`, if
+ * penstock.http.auth.listener names no listener. */
 MUST_CHECK enum pst_status logins_http_listener(const struct broker_options *options,
                                                 const struct listener_addresses *listeners, unsigned *ret,
                                                 struct buf *reason);
-/* Checks a password with the listener's PLAIN and SCRAM mechanisms.  Hashes for milliseconds unless the same
- * password was right before: never on an event loop.  NULL: refused, and *ret_refusal is the reason for the
- * log. */
+/* Checks a password with the listener's PLAIN and SCRAM mechanisms. Hashing takes milliseconds unless the
+ * password is cached, so never call it on an event loop. Returns NULL on failure, and sets *ret_refusal to
+ * the reason for the log. */
 struct principal *logins_check_password(struct logins *logins, unsigned listener, struct str user,
                                         struct str password, struct str host, const char **ret_refusal);
-/* The same for a token and the listener's OAUTHBEARER.  The reason may be in `texts`; NULL: out of memory. */
+/* Like logins_check_password, for a token and the listener's OAUTHBEARER. The reason may be allocated in
+ * `texts`, and is NULL if out of memory. */
 struct principal *logins_check_token(struct logins *logins, unsigned listener, struct str token,
                                      struct str host, struct arena *texts, const char **ret_refusal);
 

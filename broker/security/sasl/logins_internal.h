@@ -1,4 +1,4 @@
-/* What the sources of logins.h share. */
+/* Shared by the files that implement logins.h. */
 #ifndef PENSTOCK_BROKER_SECURITY_SASL_LOGINS_INTERNAL_H
 #define PENSTOCK_BROKER_SECURITY_SASL_LOGINS_INTERNAL_H
 
@@ -8,9 +8,9 @@
 
 #define REASON_BYTES_MAX 4096
 
-/* Of one OAUTHBEARER. */
+/* The key source of one listener's OAUTHBEARER mechanism. */
 struct login_keys {
-    struct jwks_source *source; /* its mechanism's; NULL: nothing checks the tokens */
+    struct jwks_source *source; /* owned by the mechanism; NULL for unsecured tokens */
     char *setting;              /* "key=value" */
 };
 
@@ -22,8 +22,8 @@ struct logins {
     unsigned listener_count;
 };
 
-/* Fills logins->listeners and logins->keys; what is there when this fails can be freed.  PST_INVALID:
- * *messages names the setting. */
+/* Fills logins->listeners and logins->keys. After a failure, logins_free releases the partial result. On
+ * PST_INVALID, `messages` names the setting. */
 MUST_CHECK enum pst_status logins_set_up(struct logins *logins, const struct broker_options *options,
                                          const struct listener_addresses *listeners, struct buf *messages);
 

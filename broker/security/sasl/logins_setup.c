@@ -1,4 +1,4 @@
-/* From settings to mechanisms. */
+/* Builds each listener's SASL mechanisms from its settings. */
 #include "broker/security/sasl/logins_internal.h"
 
 #include "broker/options/listener_options.h"
@@ -12,20 +12,20 @@
 #define HANDLER_KEY           "sasl.server.callback.handler.class"
 #define OAUTH_PACKAGE         "org.apache.kafka.common.security.oauthbearer."
 
-/* One mechanism of one listener, while it is made. */
+/* The state for building one mechanism of one listener. */
 struct login_setup {
     struct logins *logins;
     const struct broker_options *options;
     const char *listener;
     const char *mechanism;
-    struct jaas_module jaas; /* class_name is null: nothing is set */
+    struct jaas_module jaas; /* class_name is null if sasl.jaas.config is not set */
     struct arena *arena;
     struct buf *messages;
 };
 
 /* ---- settings ---- */
 
-/* "listener.name.internal.plain.KEY" */
+/* Appends "listener.name.internal.plain.KEY". */
 static void append_setting(const struct login_setup *setup, const char *key, struct buf *to)
 {
     buf_append_text(to, "listener.name.");
@@ -61,7 +61,7 @@ static int64_t setup_number(const struct login_setup *setup, const char *key)
     return listener_number(setup->options, setup->listener, setup->mechanism, key);
 }
 
-/* Other login modules and callback handlers are classes of Java's that bring rules of their own. */
+/* Refuses other login modules, because they are Java classes with their own rules. */
 static enum pst_status read_jaas(struct login_setup *setup, const char *class_name)
 {
     const char *text = setup_option(setup, "sasl.jaas.config");
@@ -84,7 +84,8 @@ static enum pst_status read_jaas(struct login_setup *setup, const char *class_na
     return PST_INVALID;
 }
 
-/* Whether the value names this class of Kafka's, whose package has changed over time. */
+/* Whether the value names this Kafka class. The package is not compared, because it has changed between
+ * versions. */
 static bool is_kafka_class(const char *value, const char *name)
 {
     const char *dot = strrchr(value, '.');
@@ -92,7 +93,7 @@ static bool is_kafka_class(const char *value, const char *name)
     return strncmp(value, "org.apache.kafka.", 17) == 0 && strcmp(dot + 1, name) == 0;
 }
 
-/* Where Kafka has one callback handler, which need not be named. */
+/* For mechanisms that have a single callback handler in Kafka, which may be left unnamed. */
 static enum pst_status check_callback_class(const struct login_setup *setup, const char *name)
 {
     const char *value = setup_option(setup, HANDLER_KEY);
@@ -135,7 +136,7 @@ static enum pst_status setup_scram(struct login_setup *setup, struct sasl_mechan
     return sasl_scram_new(kind, setup->logins->scram, ret);
 }
 
-/* Java's text of an option in sasl.jaas.config, as a copy that ends with a NUL; "": not set.  NULL: out of
+/* Returns a NUL-terminated copy of an option in sasl.jaas.config, "" if it is not set, or NULL if out of
  * memory. */
 static const char *jaas_text(const struct login_setup *setup, const char *name)
 {
@@ -144,7 +145,7 @@ static const char *jaas_text(const struct login_setup *setup, const char *name)
     return str_is_null(value) ? "" : arena_str_dup(setup->arena, value);
 }
 
-/* For logins_start.  Without a source: nothing checks the tokens. */
+/* Records a key source for logins_start. `source` is NULL for unsecured tokens. */
 static enum pst_status note_keys(const struct login_setup *setup, const char *key, const char *value,
                                  struct jwks_source *source)
 {
@@ -231,7 +232,8 @@ static enum pst_status setup_unsecured(struct login_setup *setup, struct oauth_t
     return status;
 }
 
-/* Kafka believes every token where no class is named.  Here that has to be asked for. */
+/* Kafka accepts unsecured tokens if no handler class is named. Penstock requires that class to be named
+ * explicitly. */
 static enum pst_status setup_oauth(struct login_setup *setup, struct sasl_mechanism **ret)
 {
     const char *handler = setup_option(setup, HANDLER_KEY);

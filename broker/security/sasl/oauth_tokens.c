@@ -9,13 +9,13 @@
 #include <stdlib.h>
 
 #define REFUSAL_BYTES_MAX 256
-#define QUOTED_BYTES_MAX  80 /* of a claim in a refusal */
+#define QUOTED_BYTES_MAX  80 /* limits a claim that is quoted in a refusal */
 #define MALFORMED         "the token is malformed: it must be a JWT of three parts with valid JSON"
 
 static bool refuse_grant(struct oauth_grant *grant, struct arena *arena, const char *format, ...)
     PRINTF_LIKE(3, 4);
 
-/* Returns false. */
+/* Records the reason and returns false. */
 static bool refuse_grant(struct oauth_grant *grant, struct arena *arena, const char *format, ...)
 {
     char text[REFUSAL_BYTES_MAX];
@@ -30,7 +30,7 @@ static bool refuse_grant(struct oauth_grant *grant, struct arena *arena, const c
     return false;
 }
 
-/* For a refusal. */
+/* Shortens a claim for quoting in a refusal. */
 static struct str quote_claim(struct str text)
 {
     if (str_is_null(text))
@@ -43,7 +43,7 @@ static bool is_claim_blank(char c)
     return (unsigned char)c <= ' ';
 }
 
-/* As Java's trim(). */
+/* Trims as Java's String.trim does. */
 static struct str trim_claim(struct str text)
 {
     while (text.length > 0 && is_claim_blank(text.at[0]))
@@ -53,7 +53,7 @@ static struct str trim_claim(struct str text)
     return text;
 }
 
-/* Seconds; false: there is no such claim, or it is no number. */
+/* Reads a time in seconds. Returns false if the claim is missing, not a number or out of range. */
 static bool read_time_claim(const json_t *claims, const char *claim, double *ret)
 {
     const json_t *value = jwt_member(claims, claim);
@@ -83,13 +83,13 @@ static bool grant_user(struct str user, const char *claim, struct arena *arena, 
     return true;
 }
 
-/* ---- without signature ---- */
+/* ---- unsecured tokens ---- */
 
 struct oauth_unsecured {
     struct oauth_tokens base;
     char *user_claim;
     char *scope_claim;
-    char *wanted_scope; /* with blanks between its items; "": none */
+    char *wanted_scope; /* separated by spaces; "" if none is required */
     int64_t clock_skew_ms;
 };
 
@@ -114,7 +114,7 @@ static bool next_scope(struct str *left, struct str *ret)
     return length > 0;
 }
 
-/* "[a, b]", as Java prints a list.  Null: out of memory. */
+/* Formats the required scope as Java prints a list: "[a, b]". Returns a null str if out of memory. */
 static struct str name_scope(const struct oauth_unsecured *tokens, struct arena *arena)
 {
     struct str left = str_of(tokens->wanted_scope);
@@ -191,7 +191,7 @@ static void free_unsecured(struct oauth_tokens *base)
     free(tokens);
 }
 
-/* malloc'ed; blank: the default. */
+/* Returns a copy of the option, or of `initial` if it is blank. The caller frees it. */
 static char *option_text(const struct jaas_module *options, const char *name, const char *initial)
 {
     struct str value = trim_claim(jaas_option(options, name));
@@ -226,7 +226,7 @@ enum pst_status oauth_unsecured_new(const struct jaas_module *options, struct oa
     return PST_OK;
 }
 
-/* ---- with a signature ---- */
+/* ---- signed tokens ---- */
 
 struct oauth_signed {
     struct oauth_tokens base;
@@ -266,7 +266,7 @@ static bool check_signature(const struct oauth_signed *tokens, const struct jwt 
     return refuse_grant(grant, arena, "the token's signature is invalid");
 }
 
-/* A token that is for somebody must be for us, and one for us must say so. */
+/* A token's aud claim must contain an expected audience, and must be absent if none is expected. */
 static bool is_for_us(const struct oauth_signed *tokens, const json_t *audience)
 {
     struct str wanted = str_items(str_of(tokens->audience));
@@ -286,7 +286,7 @@ static bool is_for_us(const struct oauth_signed *tokens, const json_t *audience)
     return found;
 }
 
-/* Seconds are compared, with what the clocks may differ. */
+/* Compares whole seconds, allowing for clock skew. */
 static bool check_times(const struct oauth_signed *tokens, const json_t *claims, int64_t now_ms,
                         struct arena *arena, struct oauth_grant *grant)
 {
@@ -305,7 +305,7 @@ static bool check_times(const struct oauth_signed *tokens, const json_t *claims,
            refuse_grant(grant, arena, "the token is not valid yet (nbf): check the clocks");
 }
 
-/* Nobody uses the scope, but Kafka refuses a token where it is blank or has an item twice. */
+/* The scope is not used, but Kafka refuses a token whose scope is blank or repeats an item. */
 static bool has_good_scope(const json_t *scope)
 {
     json_t *seen;

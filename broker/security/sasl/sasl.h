@@ -1,7 +1,7 @@
-/* How clients prove who they are: an exchange of tokens by one of the mechanisms.
+/* The interface of a SASL mechanism: an exchange of tokens that authenticates a client.
  *
- * Threads: a mechanism may be used by any; an exchange belongs to the loop of its connection, so a step must
- * not block. */
+ * Threads: any thread may use a mechanism. An exchange belongs to the event loop of its connection, so a
+ * step must not block. */
 #ifndef PENSTOCK_BROKER_SECURITY_SASL_SASL_H
 #define PENSTOCK_BROKER_SECURITY_SASL_SASL_H
 
@@ -11,26 +11,29 @@
 
 #include <stdint.h>
 
-/* Kafka's text. */
+/* Kafka's error message. */
 #define SASL_OTHER_USER                                                                                      \
     "Authentication failed: Client requested an authorization id that is different from username"
 
 enum sasl_outcome {
-    SASL_GOES_ON, /* the client has to say more */
-    SASL_DONE,    /* it is `user` */
+    SASL_GOES_ON, /* the client must send another token */
+    SASL_DONE,    /* the client has authenticated as `user` */
     SASL_REFUSED,
     SASL_BROKEN, /* out of memory */
 };
 
 struct sasl_step {
-    struct buf *answer; /* to append to: for the client.  With SASL_REFUSED why, or nothing: the usual text */
-    int64_t now_ms;     /* of the wall clock */
-    /* With SASL_DONE who the client is; with SASL_REFUSED who it claimed to be, or null.  Lives as long as
-     * exchange and token. */
+    /* The step appends its token for the client. With SASL_REFUSED it appends the error message, or
+     * nothing for the default message. */
+    struct buf *answer;
+    int64_t now_ms; /* wall-clock time */
+    /* With SASL_DONE, the authenticated user. With SASL_REFUSED, the claimed name or null. Valid as long
+     * as the exchange and the token. */
     struct str user;
-    const char *reason;  /* with SASL_REFUSED: for the log alone, valid until the exchange ends.  NULL: the
-                            answer says it */
-    int64_t valid_to_ms; /* with SASL_DONE: when what it has shown expires; 0: never */
+    /* With SASL_REFUSED, the reason for the log only, valid until the exchange ends. NULL if the response
+     * has the reason. */
+    const char *reason;
+    int64_t valid_to_ms; /* with SASL_DONE, when the credential expires; 0 means never */
 };
 
 struct sasl_exchange {
@@ -38,10 +41,10 @@ struct sasl_exchange {
     void (*end)(struct sasl_exchange *exchange);
 };
 
-/* Of one listener, with its accounts. */
+/* One listener's instance of a mechanism, with its credentials. */
 struct sasl_mechanism {
     const char *name;                                                 /* "PLAIN" */
-    struct sasl_exchange *(*begin)(struct sasl_mechanism *mechanism); /* NULL: out of memory */
+    struct sasl_exchange *(*begin)(struct sasl_mechanism *mechanism); /* NULL if out of memory */
     void (*free)(struct sasl_mechanism *mechanism);
 };
 

@@ -16,14 +16,14 @@ struct oauth_exchange {
     struct sasl_exchange base;
     const struct oauth_tokens *tokens;
     struct arena *arena;
-    const char *problem; /* it was told why its token is refused, and has to say that it has read that */
+    const char *problem; /* the error that was sent to the client, which must acknowledge it */
     const char *refusal; /* the exact reason, for the log */
 };
 
 /* ---- the client's message: "n,", perhaps "a=NAME", ",", then ^A NAME=VALUE ^A ... ^A ^A ---- */
 
 struct oauth_message {
-    struct str as_user; /* who the client wants to be; null: whom the token names */
+    struct str as_user; /* the authorization id; null means the token's user */
     struct str bearer;  /* "Bearer TOKEN" */
 };
 
@@ -43,7 +43,7 @@ static bool is_value_character(char c)
     return (c >= ' ' && c <= '~') || c == '\t' || c == '\r' || c == '\n';
 }
 
-/* "letters=value" */
+/* Parses "letters=value". */
 static bool read_pair(struct str pair, struct str *ret_name, struct str *ret_value)
 {
     if (!take_until(&pair, '=', ret_name) || ret_name->length == 0 || pair.length == 0)
@@ -91,7 +91,7 @@ static bool is_token_character(char c)
            (c != '\0' && strchr("-_~+/.", c) != NULL);
 }
 
-/* "Bearer", blanks, the token, perhaps padding. */
+/* Parses "Bearer", spaces, the token and optional padding. */
 static bool read_bearer(struct str text, struct str *ret)
 {
     static const char scheme[] = "bearer ";
@@ -112,7 +112,7 @@ static bool read_bearer(struct str text, struct str *ret)
 
 /* ---- the exchange ---- */
 
-/* The texts are Kafka's. */
+/* The error messages are Kafka's. */
 static enum sasl_outcome refuse_token(struct oauth_exchange *exchange, struct str missing_scope,
                                       struct sasl_step *step)
 {

@@ -12,13 +12,13 @@
 
 #define DIGEST_BYTES 32
 #define USER_PREFIX  "user_"
-#define PART_COUNT   3 /* who the client wants to be, user, password; with a NUL between them */
+#define PART_COUNT   3 /* authorization id, user and password, separated by NULs */
 
 struct sasl_plain {
     struct sasl_mechanism base;
-    struct sasl_exchange exchange; /* one token, nothing to remember: the same for all */
+    struct sasl_exchange exchange; /* stateless, so all connections share it */
     uint8_t key[DIGEST_BYTES];
-    struct hashmap *digests; /* of the passwords, by user: all of one length, whatever the password's */
+    struct hashmap *digests; /* password digests by user; their fixed length hides the password's */
 };
 
 static bool digest_password(const struct sasl_plain *plain, struct str password, uint8_t digest[DIGEST_BYTES])
@@ -38,7 +38,7 @@ bool sasl_plain_check(const struct sasl_mechanism *mechanism, struct str user, s
            CRYPTO_memcmp(digest, expected == NULL ? nobodys : expected, sizeof digest) == 0;
 }
 
-/* One more than there may be, if there are. */
+/* Returns the number of parts, or PART_COUNT + 1 if there are too many. */
 static unsigned split_token(struct str token, struct str parts[PART_COUNT + 1])
 {
     unsigned count = 0;
@@ -55,14 +55,14 @@ static unsigned split_token(struct str token, struct str parts[PART_COUNT + 1])
     return count;
 }
 
-/* The texts are Kafka's. */
+/* The error messages are Kafka's. */
 static enum sasl_outcome plain_step(struct sasl_exchange *exchange, struct str token, struct sasl_step *step)
 {
     const struct sasl_plain *plain = CONTAINER_OF(exchange, const struct sasl_plain, exchange);
     struct str parts[PART_COUNT + 1];
     unsigned count = split_token(token, parts);
 
-    /* In a token of another shape the second part may be the password. */
+    /* In a malformed token the second part may be the password. */
     step->user = count == PART_COUNT ? parts[1] : str_null();
     if (count != PART_COUNT)
         buf_printf(step->answer, "Invalid SASL/PLAIN response: expected %d tokens, got %u", PART_COUNT,
@@ -125,7 +125,7 @@ enum pst_status sasl_plain_new(const struct jaas_module *accounts, struct sasl_m
         return PST_NOMEM;
     plain->base = (struct sasl_mechanism){"PLAIN", plain_begin, plain_free};
     plain->exchange = (struct sasl_exchange){plain_step, plain_end};
-    BUG_ON(getrandom(plain->key, sizeof plain->key, 0) != sizeof plain->key); /* never less (getrandom(2)) */
+    BUG_ON(getrandom(plain->key, sizeof plain->key, 0) != sizeof plain->key); /* never short (getrandom(2)) */
     plain->digests = hashmap_new();
     if (plain->digests == NULL)
         status = PST_NOMEM;

@@ -1,4 +1,5 @@
-/* PLAIN: name and password as they are.  The accounts stand in the settings, user_NAME="PASSWORD". */
+/* SASL/PLAIN: the client sends its name and password in clear. The users are JAAS options,
+ * user_NAME="PASSWORD". */
 #ifndef PENSTOCK_BROKER_SECURITY_SASL_SASL_PLAIN_H
 #define PENSTOCK_BROKER_SECURITY_SASL_SASL_PLAIN_H
 
@@ -8,8 +9,8 @@
 #include <stdbool.h>
 
 MUST_CHECK enum pst_status sasl_plain_new(const struct jaas_module *accounts, struct sasl_mechanism **ret);
-/* Whether `plain`, which sasl_plain_new has made, has this account.  Cheap, and takes as long for every
- * password. */
+/* Whether the password is correct. `plain` must come from sasl_plain_new. The check is cheap, and its
+ * duration does not depend on the stored password. */
 bool sasl_plain_check(const struct sasl_mechanism *plain, struct str user, struct str password);
 
 #endif

@@ -15,7 +15,7 @@ struct scram_exchange {
     struct sasl_exchange base;
     const struct sasl_scram *scram;
     struct scram_server server;
-    bool challenged; /* the client has to prove now that it knows the password */
+    bool challenged; /* the next message must be the client's proof */
 };
 
 static enum sasl_outcome outcome_of(enum pst_status status, enum sasl_outcome good)
@@ -23,7 +23,7 @@ static enum sasl_outcome outcome_of(enum pst_status status, enum sasl_outcome go
     return status == PST_OK ? good : status == PST_NOMEM ? SASL_BROKEN : SASL_REFUSED;
 }
 
-/* An unknown user is refused here, as by Kafka.  There are no delegation tokens. */
+/* Refuses an unknown user at this step, as Kafka does. Delegation tokens are not supported. */
 static enum sasl_outcome challenge(struct scram_exchange *exchange, struct str token, struct sasl_step *step)
 {
     const struct sasl_scram *scram = exchange->scram;

@@ -1,11 +1,11 @@
-/* SCRAM-SHA-256 and SCRAM-SHA-512: passwords that never cross the network. */
+/* The SASL mechanisms SCRAM-SHA-256 and SCRAM-SHA-512, which never send the password. */
 #ifndef PENSTOCK_BROKER_SECURITY_SASL_SASL_SCRAM_H
 #define PENSTOCK_BROKER_SECURITY_SASL_SASL_SCRAM_H
 
 #include "broker/security/sasl/sasl.h"
 #include "broker/security/sasl/scram_accounts.h"
 
-/* The accounts are borrowed for life. */
+/* `accounts` must outlive the mechanism. */
 MUST_CHECK enum pst_status sasl_scram_new(enum scram_mechanism kind, struct scram_accounts *accounts,
                                           struct sasl_mechanism **ret);
 

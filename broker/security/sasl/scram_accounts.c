@@ -17,12 +17,12 @@
 #define PROOFS_MAX          256
 
 struct scram_accounts {
-    pthread_mutex_t lock; /* guards `image` until its reference is counted */
+    pthread_mutex_t lock; /* guards `image` until the reader holds a reference */
     const struct metadata_image *image;
     uint8_t proof_key[PROOF_BYTES];
-    pthread_mutex_t proofs_lock; /* a leaf */
-    /* Of passwords that were right, each at the place that its first byte says.  It says nothing of the
-     * password without the key, and nothing of a user whose password is another one meanwhile. */
+    pthread_mutex_t proofs_lock; /* a leaf lock */
+    /* Proofs of passwords that were correct, each in the slot that its first byte selects. A proof reveals
+     * nothing without proof_key, and stops matching when the user's password changes. */
     uint8_t proofs[PROOFS_MAX][PROOF_BYTES];
 };
 
@@ -34,7 +34,7 @@ struct scram_accounts *scram_accounts_new(void)
         return NULL;
     pthread_mutex_init(&accounts->lock, NULL);
     pthread_mutex_init(&accounts->proofs_lock, NULL);
-    /* up to 256 bytes never come short (getrandom(2)) */
+    /* getrandom(2) never returns short for up to 256 bytes */
     BUG_ON(getrandom(accounts->proof_key, sizeof accounts->proof_key, 0) != sizeof accounts->proof_key);
     return accounts;
 }
@@ -61,7 +61,7 @@ void scram_accounts_follow(struct scram_accounts *accounts, const struct metadat
     metadata_release(old);
 }
 
-/* NULL before the first. */
+/* Returns a reference, or NULL before the first image. */
 static const struct metadata_image *newest_image(struct scram_accounts *accounts)
 {
     const struct metadata_image *image;
@@ -74,7 +74,7 @@ static const struct metadata_image *newest_image(struct scram_accounts *accounts
     return image;
 }
 
-/* Other brokers' records are in the log as well: their lengths are not taken for granted. */
+/* Validates the lengths, because other brokers also write these records. */
 static bool read_account(const struct user_scram_credential_record *record, enum scram_mechanism mechanism,
                          struct scram_account *ret)
 {
@@ -108,9 +108,9 @@ bool scram_accounts_find(struct scram_accounts *accounts, enum scram_mechanism m
     return found;
 }
 
-/* ---- passwords themselves ---- */
+/* ---- checking a cleartext password ---- */
 
-/* Binds a password to the key that it was right for. */
+/* Binds a password to the stored key that it was checked against. */
 static bool make_proof(const struct scram_accounts *accounts, const struct scram_account *account,
                        struct str password, uint8_t proof[PROOF_BYTES])
 {
@@ -156,7 +156,7 @@ static bool is_password(const struct scram_account *account, enum scram_mechanis
 bool scram_accounts_check(struct scram_accounts *accounts, unsigned mechanisms, struct str user,
                           struct str password)
 {
-    /* whoever does not exist has no password, but that takes as long */
+    /* An unknown user is checked against a dummy, so that the refusal takes as long. */
     static const struct scram_account nobody = {.iterations = SCRAM_ITERATIONS_MIN};
     uint8_t proof[PROOF_BYTES];
     bool exists = false;

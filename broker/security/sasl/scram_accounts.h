@@ -1,7 +1,7 @@
-/* Who may log in by SCRAM: the credentials of the newest metadata, each found without looking at the others.
+/* Looks up SCRAM credentials in the newest metadata image, without scanning other users.
  *
- * Threads: _follow: control; _find: any, it waits for nothing but a short leaf lock; _check: any but event
- * loops. */
+ * Threads: _follow runs on the control thread. _find runs on any thread and waits only for a short leaf
+ * lock. _check runs on any thread except an event loop. */
 #ifndef PENSTOCK_BROKER_SECURITY_SASL_SCRAM_ACCOUNTS_H
 #define PENSTOCK_BROKER_SECURITY_SASL_SCRAM_ACCOUNTS_H
 
@@ -17,15 +17,16 @@ struct scram_account {
     uint8_t salt[SCRAM_SALT_BYTES_MAX];
 };
 
-struct scram_accounts *scram_accounts_new(void); /* NULL: out of memory */
+struct scram_accounts *scram_accounts_new(void); /* NULL if out of memory */
 void scram_accounts_free(struct scram_accounts *accounts);
 void scram_accounts_follow(struct scram_accounts *accounts, const struct metadata_image *image);
-/* False: there is none, or none that could be used. */
+/* Returns false if the user has no usable credential for the mechanism. */
 bool scram_accounts_find(struct scram_accounts *accounts, enum scram_mechanism mechanism, struct str user,
                          struct scram_account *ret);
 
-/* Whether this is the user's password, by one of `mechanisms` (bits 1 << enum scram_mechanism).  Hashes it
- * for milliseconds, also for a user who does not exist, unless it was right before and is still the same. */
+/* Whether this is the user's password for one of `mechanisms` (bits 1 << enum scram_mechanism). Hashing
+ * takes milliseconds, even for an unknown user, unless an earlier success with the same credential is
+ * cached. */
 bool scram_accounts_check(struct scram_accounts *accounts, unsigned mechanisms, struct str user,
                           struct str password);
 
