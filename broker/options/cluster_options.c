@@ -94,8 +94,8 @@ static enum pst_status check_selector(const struct broker_options *options, stru
         if (strcmp(options->replica_selector_class, names[i]) == 0)
             return PST_OK;
     }
-    return options_refuse(options, "replica.selector.class", reason, "there are only %s and %s", names[1],
-                          names[2]);
+    return options_refuse(options, "replica.selector.class", reason, "Penstock supports only %s and %s",
+                          names[1], names[2]);
 }
 
 /* ---- a standalone broker, which may name no controller but itself ---- */
@@ -238,8 +238,9 @@ enum pst_status cluster_options_check(const struct broker_options *options, stru
     status = listeners_check(options, &listeners, &advertised, &fault);
     buf_free(&fault);
     if (status == PST_OK && listeners_find_inter_broker(options, &advertised) < 0)
-        return options_refuse(options, "inter.broker.listener.name", reason,
-                              "none of the listeners is for other brokers: name the one they shall use");
+        return options_refuse(
+            options, "inter.broker.listener.name", reason,
+            "there is no inter-broker listener; name the listener that other brokers should use");
     return PST_OK; /* another check reports invalid listeners */
 }
 
@@ -249,12 +250,12 @@ void cluster_options_warn(const struct broker_options *options, struct buf *mess
         return;
     warn_of_zookeeper(options, messages);
     if (has_role_of_broker(options))
-        buf_append_text(messages, "warning: process.roles: this broker is a cluster of its own, because no "
-                                  "controllers are named; " SERVERS " has it join theirs\n");
+        buf_append_text(messages, "warning: process.roles: this broker runs standalone, because no "
+                                  "controllers are named; to join a cluster, set " SERVERS "\n");
     if (options->default_replication_factor > 1)
         buf_printf(messages,
                    "warning: default.replication.factor=%" PRId64
-                   " counts as 1: a broker alone has one replica of everything\n",
+                   " is treated as 1: a standalone broker has one replica of each partition\n",
                    options->default_replication_factor);
 }
 

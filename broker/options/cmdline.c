@@ -42,11 +42,10 @@ static void warn_of_secret(const struct broker_options *options, const char *key
 
     if (row != NULL && (row->flags & SECRET) != 0 && value[0] != '\0' &&
         options_written(options, key) == NULL)
-        buf_printf(
-            messages,
-            "warning: --set: %s: ps shows it to everybody on this machine; put it into the file, or give "
-            "'${file:PATH:KEY}'\n",
-            key);
+        buf_printf(messages,
+                   "warning: --set: %s: ps shows this secret to every user of this machine; put it into the "
+                   "file, or use '${file:PATH:KEY}'\n",
+                   key);
 }
 
 static bool set_option_pair(struct broker_options *options, const char *pair, struct buf *messages)
@@ -97,9 +96,9 @@ static void tell_hidden(const struct broker_options *file, const struct broker_o
         if (!str_equal(buf_view(&there), buf_view(&here))) {
             if (options_is_hidden(file, &rows[i], rows[i].key) ||
                 options_is_hidden(options, &rows[i], rows[i].key))
-                buf_printf(messages, "warning: %s: %s counts, not the file's\n", where, rows[i].key);
+                buf_printf(messages, "warning: %s: %s overrides the file's value\n", where, rows[i].key);
             else
-                buf_printf(messages, "warning: %s: %s=%.*s counts, not the file's %.*s\n", where, rows[i].key,
+                buf_printf(messages, "warning: %s: %s=%.*s overrides the file's %.*s\n", where, rows[i].key,
                            STR_FORMAT(buf_view(&here)), STR_FORMAT(buf_view(&there)));
         }
         buf_free(&there);

@@ -108,7 +108,7 @@ static enum pst_status get_from_file(const struct config_providers *providers,
     enum pst_status status;
 
     if (path == NULL)
-        return refuse_reference(reference, "the file is not there, or not among allowed.paths", reason);
+        return refuse_reference(reference, "the file does not exist, or is outside allowed.paths", reason);
     status = read_secret_file(reference, path, &text, &length, reason);
     free(path);
     if (status != PST_OK)
@@ -131,7 +131,8 @@ static enum pst_status get_from_dir(const struct config_providers *providers,
     enum pst_status status;
 
     if (folder == NULL)
-        return refuse_reference(reference, "the directory is not there, or not among allowed.paths", reason);
+        return refuse_reference(reference, "the directory does not exist, or is outside allowed.paths",
+                                reason);
     if (memchr(reference->key.at, '/', reference->key.length) != NULL ||
         asprintf(&path, "%s/%.*s", folder, STR_FORMAT(reference->key)) < 0)
         path = NULL;
@@ -207,11 +208,10 @@ static enum pst_status find_provider(const struct config_providers *providers,
     }
     if (*ret != NULL || names == NULL)
         return PST_OK;
-    return refuse_reference(
-        reference,
-        "there are FileConfigProvider, DirectoryConfigProvider and EnvVarConfigProvider of "
-        "org.apache.kafka.common.config.provider only",
-        reason);
+    return refuse_reference(reference,
+                            "Penstock supports only FileConfigProvider, DirectoryConfigProvider and "
+                            "EnvVarConfigProvider of org.apache.kafka.common.config.provider",
+                            reason);
 }
 
 /* ---- references ---- */

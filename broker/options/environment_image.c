@@ -129,7 +129,7 @@ static void warn_unless_on_volume(struct environment *environment, struct str di
         *strrchr(path, '/') = '\0';
     }
     buf_printf(environment->messages,
-               "warning: %.*s is not on a volume: its data are lost when the container is removed\n",
+               "warning: %.*s is not on a volume: its data is lost when the container is removed\n",
                STR_FORMAT(dir));
 }
 

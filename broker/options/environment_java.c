@@ -8,8 +8,9 @@
 
 #define REVOCATION    "Penstock would accept revoked certificates. Set ssl.crl.location"
 #define TRUST         "Penstock would trust other CAs. Set ssl.truststore.location"
-#define ALGORITHMS    "Penstock would allow more than it does. Set ssl.enabled.protocols and ssl.cipher.suites"
-#define POLICY        "Penstock cannot apply Java's security policy. Check that the ssl.* settings cover it"
+#define ALGORITHMS                                                                                           \
+    "Penstock would allow what this option disables. Set ssl.enabled.protocols and ssl.cipher.suites"
+#define POLICY "Penstock cannot apply Java's security policy. Check that the ssl.* settings cover it"
 
 static const struct {
     const char *pattern;

@@ -15,7 +15,7 @@
     "Penstock cannot read or write Confluent's tiered storage. Copy the topics with MirrorMaker to a "       \
     "broker without this setting"
 #define ADVERTISED                       "advertised.listeners has the address for clients"
-#define BROKER_LOGIN                     "Penstock logs in to other nodes with PLAIN, SCRAM or a certificate"
+#define BROKER_LOGIN                     "Penstock authenticates to other nodes with PLAIN, SCRAM or a certificate"
 #define CONFLUENT                        "the setting belongs to Confluent's broker"
 #define CONTROLLERS                      "only Kafka's controllers use it"
 #define FIXED                            "Penstock chooses this itself"

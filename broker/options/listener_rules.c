@@ -38,7 +38,7 @@ static enum pst_status check_delay(const struct broker_options *options, struct 
         return PST_OK;
     return options_refuse(options, "connection.failed.authentication.delay.ms", reason,
                           "it must be below connections.max.idle.ms (%" PRId64
-                          "), or the answer comes too late",
+                          "), or the connection closes before the response is sent",
                           options->connections_max_idle_ms);
 }
 
@@ -65,8 +65,9 @@ static enum pst_status check_connections(const struct broker_options *options, s
     struct str entry;
 
     if (options->max_connections_per_ip == 0 && overrides.length == 0)
-        return options_refuse(options, "max.connections.per.ip", reason,
-                              "nobody could connect; it needs max.connections.per.ip.overrides=HOST:NUMBER");
+        return options_refuse(
+            options, "max.connections.per.ip", reason,
+            "no client could connect; also set max.connections.per.ip.overrides=HOST:NUMBER");
     for (struct str rest = str_items(overrides); str_next_item(&rest, &entry);) {
         struct str shown = options_piece(options, "max.connections.per.ip.overrides", entry);
 
@@ -146,7 +147,7 @@ static void warn_of_strangers(const struct broker_options *options,
             known = strncasecmp(setting->key + strlen(LISTENER_PREFIX), one.at, one.length) == 0;
         if (!known)
             buf_printf(messages,
-                       "warning: %s is without effect: no listener has such a name (expected in lower "
+                       "warning: %s has no effect: no listener has this name (expected in lower "
                        "case: " LISTENER_PREFIX "LISTENER.%s%s)\n",
                        setting->key,
                        (setting->row->flags & PER_MECHANISM) == PER_MECHANISM ? "[MECHANISM.]" : "",
@@ -162,7 +163,7 @@ static void warn_of_controllers(const struct broker_options *options,
 
     buf_init(&reason, REASON_BYTES_MAX);
     if (listeners_parse(options->listeners, &all, &reason) == PST_OK && all.count != listeners->count)
-        buf_printf(messages, "warning: listeners: %s left out: one node has no controllers\n",
+        buf_printf(messages, "warning: listeners: %s is ignored: penstockd opens no controller listener\n",
                    options->controller_listener_names);
     buf_free(&reason);
 }
@@ -195,11 +196,12 @@ static void warn_of_open_listener(const struct broker_options *options,
         if (listener_host_is_loopback(listeners->at[i].host) ||
             !listener_is_anonymous(options, &listeners->at[i]))
             continue;
-        buf_printf(messages,
-                   "warning: listeners: whoever reaches %s from another machine may read, write and delete "
-                   "everything%s. docs/secure-a-broker.md says how to change that\n",
-                   listeners->at[i].name,
-                   everything ? "" : " that has no ACL, because allow.everyone.if.no.acl.found is true");
+        buf_printf(
+            messages,
+            "warning: listeners: any client that reaches %s from another machine may read, write and delete "
+            "everything%s. docs/secure-a-broker.md says how to change that\n",
+            listeners->at[i].name,
+            everything ? "" : " that has no ACL, because allow.everyone.if.no.acl.found is true");
         return; /* one warning is more likely to be read than ten */
     }
 }

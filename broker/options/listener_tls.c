@@ -66,7 +66,7 @@ static enum pst_status read_client_auth(const struct broker_options *options,
     } else if (strcmp(text, "requested") == 0) {
         *ret = TLS_CLIENT_AUTH_REQUESTED;
     } else if (strcmp(text, "none") != 0) {
-        buf_printf(reason, "ssl.client.auth=%s: take required, requested or none", text);
+        buf_printf(reason, "ssl.client.auth=%s: expected required, requested or none", text);
         return PST_INVALID;
     }
     return PST_OK;
@@ -223,7 +223,7 @@ static enum pst_status check_pem_text(const char *key, const char *text, struct 
 {
     if (text[0] == '\0' || strstr(text, "-----BEGIN ") != NULL)
         return PST_OK;
-    buf_printf(reason, "%s: the value is no PEM text; to read it from a file, write ${dir:/DIRECTORY:FILE}",
+    buf_printf(reason, "%s: the value is not PEM text; to read it from a file, write ${dir:/DIRECTORY:FILE}",
                key);
     return PST_INVALID;
 }

@@ -41,7 +41,7 @@ static enum pst_status parse_one(struct str entry, struct listener_address *ret,
         return refuse_listener(entry, "the host is too long", reason);
     for (size_t i = 0; i < host.length; i++) {
         if (!isalnum((unsigned char)host.at[i]) && memchr("-%._:", host.at[i], 5) == NULL)
-            return refuse_listener(entry, "the host has a character that no host has", reason);
+            return refuse_listener(entry, "the host has an invalid character", reason);
     }
     memcpy(ret->host, host.at, host.length);
     ret->host[host.length] = '\0';
@@ -66,7 +66,7 @@ enum pst_status listeners_parse(const char *text, struct listener_addresses *ret
             return status;
         for (unsigned i = 0; i < ret->count; i++) {
             if (strcmp(ret->at[i].name, ret->at[ret->count].name) == 0)
-                return refuse_listener(entry, "two listeners of the same name", reason);
+                return refuse_listener(entry, "two listeners have the same name", reason);
         }
         ret->count++;
         text += length + (text[length] == ',');

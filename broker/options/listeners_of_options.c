@@ -136,7 +136,7 @@ static enum pst_status find_mapping(const struct broker_options *options, const 
         if (!equal_in_any_case(other, name))
             continue;
         if (*ret_found && protocol != *ret)
-            return options_refuse(options, MAP_KEY, reason, "it says two things of %s", name);
+            return options_refuse(options, MAP_KEY, reason, "%s is mapped to two different protocols", name);
         *ret_found = true;
         *ret = protocol;
     }
@@ -151,8 +151,8 @@ enum pst_status listeners_find_protocol(const struct broker_options *options, co
     if (find_mapping(options, name, &found, ret, reason) != PST_OK)
         return PST_INVALID;
     if (!found && options->listener_security_protocol_map[0] != '\0' && strcmp(name, "PLAINTEXT") != 0)
-        return options_refuse(options, MAP_KEY, reason, "it does not say what %s speaks; add %s:PROTOCOL",
-                              name, name);
+        return options_refuse(options, MAP_KEY, reason, "%s has no security protocol; add %s:PROTOCOL", name,
+                              name);
     if (!found && !find_listener_protocol(str_of(name), ret))
         *ret = LISTENER_PLAINTEXT;
     return PST_OK;
@@ -184,10 +184,9 @@ static enum pst_status find_listeners(const struct broker_options *options, stru
         return status;
     leave_out_controllers(options, ret);
     if (ret->count == 0)
-        return options_refuse(
-            options, "listeners", reason,
-            "all belong to Kafka's controllers, says controller.listener.names; add one for "
-            "clients, PLAINTEXT://HOST:9092");
+        return options_refuse(options, "listeners", reason,
+                              "every listener is in controller.listener.names; add one for clients, such as "
+                              "PLAINTEXT://HOST:9092");
     status = check_ports(options, ret, reason);
     for (unsigned i = 0; i < ret->count && status == PST_OK; i++)
         status = listeners_find_protocol(options, ret->at[i].name, &ret->at[i].protocol, reason);
@@ -249,7 +248,7 @@ static enum pst_status refuse_name(const struct broker_options *options, const c
     char names[512];
 
     join_listener_names(listeners, names, sizeof names);
-    return options_refuse(options, key, reason, "no listener is named %s; there are %s", name, names);
+    return options_refuse(options, key, reason, "no listener is named %s; the listeners are %s", name, names);
 }
 
 static enum pst_status check_advertised(const struct broker_options *options,

@@ -155,7 +155,7 @@ enum pst_status option_value_read(const struct option_row *row, struct str text,
         status = read_integer(row, value, &ret->number) ? PST_OK : PST_INVALID;
         if (status == PST_OK && str_parse_i64(value, &given) && given != ret->number) {
             option_begin_message(row, source, "warning", messages);
-            buf_printf(messages, " counts as %" PRId64 "\n", ret->number);
+            buf_printf(messages, " is treated as %" PRId64 "\n", ret->number);
         }
         break;
     case OPTION_TYPE_DOUBLE:

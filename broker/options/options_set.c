@@ -150,9 +150,8 @@ static void warn_mechanism_only(const struct option_row *row, const struct optio
                                 struct buf *messages)
 {
     buf_printf(messages,
-               "warning: %s: %s is without effect: it counts as " LISTENER_PREFIX
-               "LISTENER.MECHANISM.%s only, "
-               "both in lower case\n",
+               "warning: %s: %s has no effect: set it as " LISTENER_PREFIX
+               "LISTENER.MECHANISM.%s, with both names in lower case\n",
                source->where, source->key, row->key);
 }
 
@@ -256,8 +255,8 @@ static enum pst_status set_of_listener(struct broker_options *options, const str
     enum pst_status status;
 
     if ((row->flags & PER_LISTENER) == 0) {
-        buf_printf(messages, "warning: %s: %s is without effect: all listeners have the same %s\n",
-                   source->where, source->key, row->key);
+        buf_printf(messages, "warning: %s: %s has no effect: %s cannot be set per listener\n", source->where,
+                   source->key, row->key);
         return PST_OK;
     }
     if ((row->flags & MECHANISM_ONLY) == MECHANISM_ONLY && !has_mechanism) {
@@ -283,7 +282,7 @@ static enum pst_status set_by_synonym(struct broker_options *options, size_t ind
     const struct option_row *row = options_find(synonyms[index].of);
 
     if (options_is_set(options, row) && (options->set_by_synonym & 1u << index) == 0) {
-        buf_printf(messages, "warning: %s: %s is without effect beside %s\n", source->where, source->key,
+        buf_printf(messages, "warning: %s: %s has no effect: %s overrides it\n", source->where, source->key,
                    row->key);
         return PST_OK;
     }
@@ -371,7 +370,7 @@ enum pst_status options_load(struct broker_options *options, const char *path, s
         return status;
     }
     if (length >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0)) {
-        buf_printf(messages, "error: %s: written as UTF-16: save it as UTF-8\n", path);
+        buf_printf(messages, "error: %s: the file is UTF-16; save it as UTF-8\n", path);
         status = PST_INVALID;
     } else {
         status = properties_each(str_of_bytes(text, length), load_provider_setting, &loading);

@@ -82,7 +82,7 @@ static void log_certificate(const struct tls_endpoint *endpoint, bool only_warni
     else if (days < WARN_DAYS)
         LOG_WARN("tls.certificate",
                  "listener=%s role=%s subject=\"%.*s\" days_left=%" PRId64
-                 " text=\"put a new one into its place\"",
+                 " text=\"expires soon: replace it\"",
                  name, role_of(endpoint), STR_FORMAT(buf_view(&subject)), days);
     else if (!only_warnings && certificate == NULL)
         LOG_INFO("tls.certificate", "listener=%s role=%s text=\"a trust store only\"", name,
@@ -302,9 +302,8 @@ static enum pst_status check_trust(const struct tls_context *old, const struct t
     if (status == PST_OK && days_until(tls_context_expiry(old).certificate_s) >= 0)
         status = tls_context_trusts(fresh, old, reason);
     if (status == PST_DENIED)
-        buf_append_text(
-            reason, " (other brokers use this listener: old and new certificate must be trusted by old and "
-                    "new trust store)");
+        buf_append_text(reason, " (other brokers use this listener: the old trust store must accept the new "
+                                "certificate, and the new trust store the old one)");
     return status;
 }
 
@@ -318,14 +317,14 @@ static enum pst_status make_successor(const struct tls_endpoint *endpoint, const
     enum pst_status status;
 
     if (!had_trust && tls_store_is_set(&next->settings.trust)) {
-        buf_append_text(reason, "a trust store can only be changed while the daemon runs, not added");
+        buf_append_text(reason, "a trust store cannot be added while the broker runs; restart it");
         return PST_INVALID;
     }
     status = tls_context_new(&next->settings, ret, reason);
     if (status != PST_OK || !endpoint->was_used || old == NULL)
         return status;
     if (tls_context_certificate(*ret) == NULL) {
-        buf_append_text(reason, "a key store can only be changed while the daemon runs, not removed");
+        buf_append_text(reason, "a key store cannot be removed while the broker runs; restart it");
         status = PST_INVALID;
     } else {
         status =

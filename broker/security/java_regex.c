@@ -188,8 +188,9 @@ static enum pst_status take_reference(struct java_regex *regex, const char **at,
         part.group = read_group_name(regex, at, end);
     }
     if (part.group < 0) {
-        buf_append_text(reason,
-                        "the replacement refers to a group that is not there; a dollar sign itself is \\$");
+        buf_append_text(
+            reason,
+            "the replacement refers to a group that does not exist; write a literal dollar sign as \\$");
         return PST_INVALID;
     }
     return add_part(regex, part, reason);

@@ -58,7 +58,7 @@ static enum pst_status take_rule(struct str *text, struct principal_rule *ret, s
         return PST_OK;
     if (!skip_word(text, "RULE:") || !take_up_to_slash(text, &pattern) ||
         !take_up_to_slash(text, &replacement)) {
-        buf_append_text(reason, "take DEFAULT or RULE:pattern/replacement/ followed by L or U");
+        buf_append_text(reason, "expected DEFAULT, or RULE:pattern/replacement/ with an optional L or U");
         return PST_INVALID;
     }
     if (text->length > 0 && (*text->at == 'L' || *text->at == 'U')) {
@@ -91,7 +91,7 @@ static enum pst_status take_rules(struct principal_rules *rules, struct str text
             skip_rule_blanks(&text);
             if (text.length == 0 || *text.at == ',')
                 continue;
-            buf_append_text(reason, "there has to be a comma between two rules");
+            buf_append_text(reason, "expected a comma between two rules");
             status = PST_INVALID;
         }
         buf_printf(reason, ": \"%.*s\"", STR_FORMAT(start));

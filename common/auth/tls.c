@@ -41,7 +41,7 @@ static enum pst_status set_protocols(SSL_CTX *ssl, const char *names, struct buf
         const struct protocol *protocol = find_protocol(name);
 
         if (protocol == NULL) {
-            buf_printf(reason, "ssl.enabled.protocols: %.*s is unknown: take TLSv1.2,TLSv1.3",
+            buf_printf(reason, "ssl.enabled.protocols: %.*s is unknown: use TLSv1.2,TLSv1.3",
                        STR_FORMAT(name));
             return PST_INVALID;
         }
@@ -53,7 +53,8 @@ static enum pst_status set_protocols(SSL_CTX *ssl, const char *names, struct buf
             highest = protocol->version;
     }
     if (lowest == 0) {
-        buf_printf(reason, "ssl.enabled.protocols=%s: these are no longer safe: take TLSv1.2,TLSv1.3", names);
+        buf_printf(reason, "ssl.enabled.protocols=%s: these versions are no longer safe: use TLSv1.2,TLSv1.3",
+                   names);
         return PST_INVALID;
     }
     SSL_CTX_set_min_proto_version(ssl, lowest);
@@ -129,7 +130,7 @@ static enum pst_status set_cipher_suites(SSL_CTX *ssl, const char *names, struct
             continue;
         if (found.length == 0) {
             buf_printf(reason,
-                       "ssl.cipher.suites: %.*s is unknown: take IANA's names, as TLS_AES_256_GCM_SHA384",
+                       "ssl.cipher.suites: %.*s is unknown: use IANA names, such as TLS_AES_256_GCM_SHA384",
                        STR_FORMAT(name));
             status = PST_INVALID;
         } else {
@@ -256,8 +257,8 @@ static enum pst_status use_trust(SSL_CTX *ssl, const struct tls_settings *settin
             return SSL_CTX_set_default_verify_paths(ssl) == 1 ? PST_OK : PST_NOMEM;
         if (settings->client_auth == TLS_CLIENT_AUTH_NONE)
             return PST_OK;
-        buf_append_text(reason, "ssl.truststore.location is missing: ssl.client.auth wants it, to know whose "
-                                "certificates clients may show");
+        buf_append_text(reason, "ssl.truststore.location is missing: ssl.client.auth needs the CA "
+                                "certificates that verify clients");
         return PST_INVALID;
     }
     if (is_directory(settings->trust.location))

@@ -1,4 +1,5 @@
-/* Explains a failed handshake, so that the user knows what to change. */
+/* Explains a failed handshake, so that the user knows what to change. client/cli/doctor.c matches parts of
+ * these messages. */
 #include "common/auth/tls_internal.h"
 #include "common/auth/tls_name.h"
 #include "common/auth/tls_store.h"
@@ -72,7 +73,7 @@ static void append_owner(const struct tls_side *side, int depth, const X509 *cer
     }
     buf_append_text(to, "the certificate of ");
     tls_name_append(X509_get_subject_name(certificate), to);
-    buf_printf(to, ", which vouches for the %s's, ", peer_of(side));
+    buf_printf(to, ", a CA in the %s's chain, ", peer_of(side));
 }
 
 void tls_explain_refusal(const struct tls_side *side, X509_STORE_CTX *store, struct buf *to)
@@ -93,7 +94,7 @@ void tls_explain_refusal(const struct tls_side *side, X509_STORE_CTX *store, str
         buf_printf(to, ", you connected to %s", side->host == NULL ? "another host" : side->host);
         break;
     case X509_V_ERR_CERT_HAS_EXPIRED:
-        buf_append_text(to, "has expired on ");
+        buf_append_text(to, "has expired: it was valid until ");
         append_time(X509_get0_notAfter(certificate), to);
         break;
     case X509_V_ERR_CERT_NOT_YET_VALID:
@@ -103,7 +104,7 @@ void tls_explain_refusal(const struct tls_side *side, X509_STORE_CTX *store, str
         break;
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
-        buf_append_text(to, "has signed itself and is not in the trust store (ssl.truststore.location)");
+        buf_append_text(to, "is self-signed and is not in the trust store (ssl.truststore.location)");
         break;
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
@@ -145,7 +146,8 @@ static void explain_alert_to_client(const struct tls_side *side, int alert, stru
             return;
         }
         if (alert == SSL_AD_HANDSHAKE_FAILURE) {
-            buf_append_text(to, "the broker finds nothing in common with us: compare ssl.cipher.suites and "
+            buf_append_text(to, "the broker has no cipher suite or TLS version in common with this client: "
+                                "compare ssl.cipher.suites and "
                                 "ssl.enabled.protocols");
             return;
         }
@@ -154,18 +156,19 @@ static void explain_alert_to_client(const struct tls_side *side, int alert, stru
         buf_append_text(to, "the broker says that our certificate has expired");
         return;
     case SSL_AD_UNKNOWN_CA:
-        buf_append_text(to, "the broker does not know who has signed our certificate (its ssl.truststore)");
+        buf_append_text(to,
+                        "the broker does not trust the CA of the client certificate (its ssl.truststore)");
         return;
     }
-    buf_printf(to, "the broker refuses our certificate: %s", SSL_alert_desc_string_long(alert));
+    buf_printf(to, "the broker refuses the client certificate: %s", SSL_alert_desc_string_long(alert));
 }
 
 static void explain_alert_to_server(int alert, struct buf *to)
 {
     buf_printf(to, "the client refuses this listener's certificate: %s", SSL_alert_desc_string_long(alert));
     if (alert == SSL_AD_UNKNOWN_CA || alert == SSL_AD_CERTIFICATE_UNKNOWN || alert == SSL_AD_BAD_CERTIFICATE)
-        buf_append_text(to,
-                        " (is its signer in the client's trust store, is it for the host the client asks?)");
+        buf_append_text(to, " (check that the client trusts its CA, and that it is valid for the host that "
+                            "the client connects to)");
 }
 
 static bool is_about_certificate(int alert)
@@ -177,7 +180,8 @@ static bool is_about_certificate(int alert)
 static void explain_alert(const struct tls_side *side, int alert, struct buf *to)
 {
     if (alert == SSL_AD_PROTOCOL_VERSION)
-        buf_printf(to, "the %s speaks no version of TLS that we do (ssl.enabled.protocols)", peer_of(side));
+        buf_printf(to, "the %s supports none of the enabled TLS versions (ssl.enabled.protocols)",
+                   peer_of(side));
     else if (!side->server && (is_about_certificate(alert) || alert == SSL_AD_HANDSHAKE_FAILURE))
         explain_alert_to_client(side, alert, to);
     else if (side->server && is_about_certificate(alert))
@@ -228,13 +232,15 @@ void tls_explain_error(const struct tls_side *side, struct buf *to)
     switch (ERR_GET_LIB(error) == ERR_LIB_SSL ? reason : 0) {
     case SSL_R_UNSUPPORTED_PROTOCOL:
     case SSL_R_VERSION_TOO_LOW:
-        buf_printf(to, "the %s speaks no version of TLS that we do (ssl.enabled.protocols)", peer_of(side));
+        buf_printf(to, "the %s supports none of the enabled TLS versions (ssl.enabled.protocols)",
+                   peer_of(side));
         break;
     case SSL_R_NO_SHARED_CIPHER:
-        buf_append_text(to, "the client has no cipher suite in common with us (ssl.cipher.suites)");
+        buf_append_text(to,
+                        "the client has no cipher suite in common with this listener (ssl.cipher.suites)");
         break;
     case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
-        buf_append_text(to, "the client has shown no certificate, and ssl.client.auth requires one");
+        buf_append_text(to, "the client presented no certificate, and ssl.client.auth requires one");
         break;
     default:
         buf_printf(to, "TLS: %s", tls_openssl_reason());

@@ -63,7 +63,7 @@ static enum pst_status check_store_type(const struct tls_store *store, struct bu
     for (size_t i = 0; i < sizeof types / sizeof *types; i++)
         if (strcasecmp(store->type, types[i]) == 0)
             return PST_OK;
-    buf_printf(reason, "the store type %s is unknown: take JKS, JCEKS, PKCS12 or PEM", store->type);
+    buf_printf(reason, "the store type %s is unknown: use JKS, JCEKS, PKCS12 or PEM", store->type);
     return PST_INVALID;
 }
 
@@ -121,7 +121,7 @@ static enum pst_status read_store(const struct tls_store *store, const struct st
     if (status != PST_OK)
         return status;
     if (text && is_set(store->location)) {
-        buf_printf(reason, "%s and %s are both set: take one of them", kind->location, kind->text);
+        buf_printf(reason, "%s and %s are both set: delete one of them", kind->location, kind->text);
         return PST_INVALID;
     }
     ret->certificates = sk_X509_new_null();
@@ -151,8 +151,9 @@ enum pst_status tls_items_add(struct tls_items *items, X509 *certificate, struct
 
 enum pst_status tls_refuse_password(const char *store_password, struct buf *reason)
 {
-    buf_append_text(reason, store_password[0] == 0 ? "needs a password: none is set"
-                                                   : "is not opened by the password, or damaged");
+    buf_append_text(reason, store_password[0] == 0
+                                ? "needs a password: none is set"
+                                : "cannot be opened: the password is wrong, or the file is damaged");
     return PST_DENIED;
 }
 

@@ -101,7 +101,7 @@ static enum pst_status await_socket(const struct talk *talk, int fd, short event
     struct pollfd fds[] = {{.fd = fd, .events = events}, {.fd = talk->cancel_fd, .events = POLLIN}};
 
     if (left_us <= 0 || poll(fds, 2, (int)(left_us / 1000) + 1) == 0 || fds[1].revents != 0) {
-        buf_append_text(talk->reason, "it does not answer in time");
+        buf_append_text(talk->reason, "the server did not respond in time");
         return PST_TIMEOUT;
     }
     return PST_OK;
@@ -204,12 +204,12 @@ static enum pst_status receive_answer(struct talk *talk, struct http_client_resp
 
         if (to == NULL) {
             status = bytes.status;
-            buf_append_text(talk->reason, "its answer is too long");
+            buf_append_text(talk->reason, "the response is too long");
         } else if (count >= 0) {
             bytes.length += (size_t)count;
             status = http_response_read(buf_view(&bytes), count == 0, response, ret);
             if (status != PST_OK && status != PST_AGAIN)
-                buf_append_text(talk->reason, "its answer is not HTTP, or is cut short");
+                buf_append_text(talk->reason, "the response is not HTTP, or is truncated");
         } else if (errno == EAGAIN || errno == EINTR) {
             status = await_socket(talk, talk->transport.fd, POLLIN);
             if (status == PST_OK)

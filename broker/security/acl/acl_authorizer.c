@@ -195,8 +195,8 @@ void acl_authorizer_follow(void *arg, const struct metadata_image *image, const 
     }
     if (rules == NULL)
         LOG_ERROR("acl.memory",
-                  "reason=\"no memory for the access control entries: nobody may do anything until they are "
-                  "changed or the daemon is restarted\" count=%zu",
+                  "reason=\"out of memory for the ACLs: every request is denied until an ACL changes or the "
+                  "broker restarts\" count=%zu",
                   metadata_acl_count(image));
     publish_rules(authorizer, rules);
 }

@@ -226,7 +226,8 @@ enum pst_status jwks_parse(struct str text, struct jwks **ret, struct buf *reaso
     enum pst_status status = PST_INVALID;
 
     if (!json_is_array(list))
-        buf_printf(reason, "no set of keys (%s)", set == NULL ? error.text : "the array keys is missing");
+        buf_printf(reason, "not a JSON Web Key Set (%s)",
+                   set == NULL ? error.text : "the array keys is missing");
     else if (json_array_size(list) > JWKS_KEYS_MAX)
         buf_printf(reason, "the set has more than %u keys", JWKS_KEYS_MAX);
     else

@@ -73,7 +73,7 @@ static enum pst_status follow_redirect(struct http_url *url, const char *locatio
     struct http_url next;
 
     if (!http_url_resolve(url, location, &next) || (url->encrypted && !next.encrypted)) {
-        buf_printf(reason, "%s redirects to a location that is no %s URL", url->authority,
+        buf_printf(reason, "%s redirects to a location that is not an %s URL", url->authority,
                    url->encrypted ? "https" : "http or https");
         http_url_free(&next);
         return PST_DENIED;

@@ -201,7 +201,8 @@ enum pst_status jwks_source_start(struct jwks_source *source, struct buf *reason
     if (status != PST_OK)
         return status;
     if (jwks_count(source->keys) == 0) {
-        buf_append_text(reason, "none of its keys can be used: RSA of 2048 bits or more, EC or EdDSA");
+        buf_append_text(reason,
+                        "none of its keys can be used; expected RSA of 2048 bits or more, EC or EdDSA");
         return PST_INVALID;
     }
     source->running = pthread_create(&source->thread, NULL, run_source, source) == 0;

@@ -57,7 +57,9 @@ enum pst_status logins_start(struct logins *logins, struct buf *messages)
         const struct login_keys *keys = &logins->keys[i];
 
         if (keys->source == NULL)
-            LOG_WARN("login.unsecured", "%s reason=\"anybody can be anybody\"", keys->setting);
+            LOG_WARN("login.unsecured",
+                     "%s reason=\"tokens are not verified, so a client can claim any user name\"",
+                     keys->setting);
         else
             status = jwks_source_start(keys->source, &reason);
         if (status != PST_OK)

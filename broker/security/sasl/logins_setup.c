@@ -101,8 +101,9 @@ static enum pst_status check_callback_class(const struct login_setup *setup, con
     if (value[0] == '\0' || is_kafka_class(value, name))
         return PST_OK;
     name_setting(setup, HANDLER_KEY);
-    buf_printf(setup->messages, "%s is a class of Java's that cannot run here; there is Kafka's own %s\n",
-               value, name);
+    buf_printf(setup->messages,
+               "%s is a Java class, which Penstock cannot load; only Kafka's own %s is supported\n", value,
+               name);
     return PST_INVALID;
 }
 
@@ -177,7 +178,7 @@ static enum pst_status setup_keys(struct login_setup *setup, struct jwks_source 
     struct buf reason;
 
     if (settings.url[0] == '\0')
-        return refuse_setting(setup, key, "missing; it says where the keys are that tokens are signed with");
+        return refuse_setting(setup, key, "missing; set it to the URL of the keys (JWKS) that verify tokens");
     buf_init(&reason, REASON_BYTES_MAX);
     status = jwks_source_new(&settings, ret, &reason);
     if (status == PST_INVALID) {
@@ -251,7 +252,7 @@ static enum pst_status setup_oauth(struct login_setup *setup, struct sasl_mechan
                               "it must be " OAUTH_PACKAGE "OAuthBearerValidatorCallbackHandler, which checks "
                               "signatures (or, for tests, " OAUTH_PACKAGE
                               "internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler, which lets "
-                              "anybody be anybody)");
+                              "a client claim any user name)");
     if (status != PST_OK)
         return status;
     status = sasl_oauth_new(tokens, ret);
@@ -280,11 +281,11 @@ static enum pst_status setup_mechanism(struct login_setup *setup, struct str nam
     while (i < sizeof mechanisms / sizeof mechanisms[0] && !str_equal_text(name, mechanisms[i].name))
         i++;
     if (i == sizeof mechanisms / sizeof mechanisms[0]) {
-        buf_printf(
-            setup->messages,
-            "error: sasl.enabled.mechanisms=%.*s: listener %s: there are SCRAM-SHA-512, SCRAM-SHA-256, "
-            "PLAIN and OAUTHBEARER\n",
-            STR_FORMAT(name), setup->listener);
+        buf_printf(setup->messages,
+                   "error: sasl.enabled.mechanisms=%.*s: listener %s: the supported mechanisms are "
+                   "SCRAM-SHA-512, SCRAM-SHA-256, "
+                   "PLAIN and OAUTHBEARER\n",
+                   STR_FORMAT(name), setup->listener);
         return PST_INVALID;
     }
     if (logins_find(listener, name) != NULL)
@@ -313,7 +314,8 @@ static enum pst_status setup_listener(struct login_setup *setup, struct listener
     while (status == PST_OK && str_next_item(&names, &name))
         status = setup_mechanism(setup, name, listener);
     if (status == PST_OK && listener->mechanism_count == 0) {
-        buf_printf(setup->messages, "error: sasl.enabled.mechanisms: empty: nobody could log in at %s\n",
+        buf_printf(setup->messages,
+                   "error: sasl.enabled.mechanisms: empty: no client could authenticate to listener %s\n",
                    setup->listener);
         return PST_INVALID;
     }

@@ -173,7 +173,7 @@ static bool check_unsecured(const struct oauth_tokens *base, struct str text, in
         valid = refuse_grant(ret, arena, MALFORMED);
     else if (!str_equal_text(jwt_member_string(header, "alg"), "none") || token.signature.length > 0)
         valid =
-            refuse_grant(ret, arena, "the token is signed, but this listener takes unsecured tokens only");
+            refuse_grant(ret, arena, "the token is signed, but this listener accepts only unsecured tokens");
     else
         valid = check_unsecured_claims(tokens, claims, now_ms, arena, ret);
     json_decref(header);

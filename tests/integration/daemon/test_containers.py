@@ -160,7 +160,7 @@ def a_mounted_file_is_read_and_variables_override_it():
         container.mount(folder + "/server.properties", "listeners=SASL_PLAINTEXT://127.0.0.1:0\nnode.id=2\n"
                         "sasl.enabled.mechanisms=SCRAM-SHA-512\nlog.dir=%s/mine\n" % container.dir)
         container.start()
-        assert is_closed_to_anonymous(container) and "node.id=3 counts, not the file's 2" in container.text(), container.text()
+        assert is_closed_to_anonymous(container) and "node.id=3 overrides the file's 2" in container.text(), container.text()
         assert container.cluster_id("/mine") and not os.path.exists(container.dir + "/var/lib/penstock")
         container.stop()
     Container({"/docker-entrypoint-initdb.d/acls.sh": ""}).is_refused("no shell to run acls.sh")

@@ -143,8 +143,8 @@ def an_overridden_line_of_the_file_causes_a_warning():
     write(path, log_dirs="/one", node_id=4, broker_id=5)
     result = checked("-c", path, "--set", "log.dirs=/two", "--set", "node.id=4")
     assert result.returncode == 0, result
-    assert result.stderr == ("warning: %s:3: broker.id is without effect beside node.id\n"
-                             "warning: --set: log.dirs=/two counts, not the file's /one\n" % path), result.stderr
+    assert result.stderr == ("warning: %s:3: broker.id has no effect: node.id overrides it\n"
+                             "warning: --set: log.dirs=/two overrides the file's /one\n" % path), result.stderr
 
 
 def output_that_cannot_be_written_is_a_failure():

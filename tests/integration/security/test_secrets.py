@@ -86,7 +86,7 @@ def checked(*arguments):
 def a_reference_that_leads_nowhere_stops_the_start():
     secured_file()
     for text, said in (("${file:%s/vault:none}" % TMP, "the file has no such key"),
-                       ("${file:/none:key}", "the file is not there"), ("${env:PENSTOCK_NONE}", "no such variable")):
+                       ("${file:/none:key}", "the file does not exist"), ("${env:PENSTOCK_NONE}", "no such variable")):
         result = checked("--set", "ssl.keystore.password=" + text)
         assert result.returncode == 2 and "error: --set: ssl.keystore.password: %s: " % text in result.stderr, result
         assert said in result.stderr, result
@@ -98,7 +98,7 @@ def a_reference_that_leads_nowhere_stops_the_start():
 def a_secret_on_the_command_line_is_warned_of():
     for key in ("ssl.key.password", "listener.name.plaintext.plain.sasl.jaas.config"):
         result = checked("--set", key + "=hush-open")
-        assert "warning: --set: %s: ps shows it" % key in result.stderr and "hush" not in result.stderr, result
+        assert "warning: --set: %s: ps shows this secret" % key in result.stderr and "hush" not in result.stderr, result
     secured_file()
     for setting in ("ssl.key.password=${file:%s/vault:key}" % TMP, "ssl.key.password=", "num.partitions=3"):
         assert checked("--set", setting).stderr == "", setting

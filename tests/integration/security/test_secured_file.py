@@ -84,7 +84,7 @@ class Encrypted(Client):
 
 def one_line_says_what_is_left_out():
     said = [line for line in broker.text().splitlines() if line.startswith(("warning", "error"))]
-    assert said == ["warning: listeners: CONTROLLER left out: one node has no controllers"], said
+    assert said == ["warning: listeners: CONTROLLER is ignored: penstockd opens no controller listener"], said
 
 
 def who_logs_in_may_do_what_the_file_says():

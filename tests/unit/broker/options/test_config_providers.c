@@ -105,7 +105,7 @@ static void what_cannot_be_resolved_is_refused_without_its_value(void **state)
     static const struct {
         const char *line, *said;
     } rows[] = {
-        {"ssl.keystore.password=${file:FOLDER/none:password}", "the file is not there"},
+        {"ssl.keystore.password=${file:FOLDER/none:password}", "the file does not exist"},
         {"ssl.keystore.password=${file:FOLDER/secrets:none}", "the file has no such key"},
         {"ssl.keystore.password=${dir:FOLDER:none}", "not found"},
         {"ssl.keystore.password=${dir:FOLDER:../x}", "expected the name of a file"},
@@ -140,13 +140,13 @@ static void providers_are_those_of_the_file(void **state)
                                 "config.providers=vault\nconfig.providers.vault.class=org.example.Vault\n"
                                 "ssl.keystore.password=${vault:a}\n",
                                 PST_INVALID),
-                           "there are FileConfigProvider"));
+                           "supports only FileConfigProvider"));
     assert_non_null(strstr(load(fixture,
                                 "config.providers=file\nconfig.providers.file.class=" FILE_PROVIDER "\n"
                                 "config.providers.file.param.allowed.paths=/usr,FOLDER/secret\n"
                                 "ssl.keystore.password=${file:FOLDER/secrets:password}\n",
                                 PST_INVALID),
-                           "not among allowed.paths"));
+                           "outside allowed.paths"));
     load(fixture,
          "config.providers=file\nconfig.providers.file.param.allowed.paths=/usr,FOLDER\n"
          "ssl.keystore.password=${file:FOLDER/secrets:password}\n",

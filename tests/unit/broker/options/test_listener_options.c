@@ -76,9 +76,8 @@ static void jaas_settings_count_for_a_mechanism_only(void **state)
     struct fixture *fixture = *state;
     const struct broker_options *options = &fixture->options;
 
-    assert_non_null(strstr(set(fixture, "sasl.jaas.config", "one", PST_OK), "is without effect"));
-    assert_non_null(
-        strstr(set(fixture, "listener.name.a.sasl.jaas.config", "two", PST_OK), "is without effect"));
+    assert_non_null(strstr(set(fixture, "sasl.jaas.config", "one", PST_OK), "has no effect"));
+    assert_non_null(strstr(set(fixture, "listener.name.a.sasl.jaas.config", "two", PST_OK), "has no effect"));
     assert_string_equal(listener_option(options, "A", "SCRAM-SHA-256", "sasl.jaas.config"), "");
     assert_string_equal(set(fixture, "listener.name.a.scram-sha-256.sasl.jaas.config", "three", PST_OK), "");
     assert_string_equal(listener_option(options, "A", "SCRAM-SHA-256", "sasl.jaas.config"), "three");
@@ -96,7 +95,7 @@ static void they_are_checked_like_those_for_all(void **state)
     assert_non_null(strstr(set(fixture, "listener.name.a.plain.sasl.jas.config", "x", PST_OK),
                            "did you mean 'listener.name.a.plain.sasl.jaas.config'?"));
     assert_non_null(strstr(set(fixture, "listener.name.a.num.partitions", "5", PST_OK),
-                           "all listeners have the same num.partitions"));
+                           "num.partitions cannot be set per listener"));
 }
 
 static void a_copy_has_its_own(void **state)

@@ -96,8 +96,8 @@ static void a_listener_speaks_what_the_map_says(void **state)
 {
 #define SECURE "listeners=SECURE://127.0.0.1:0\nlistener.security.protocol.map="
     static const struct row refused[] = {
-        {SECURE "SECURE:PLAINTEXT,SECURE:SASL_PLAINTEXT", "says two things of SECURE"},
-        {SECURE "SECRUE:SASL_SSL", "does not say what SECURE speaks"},
+        {SECURE "SECURE:PLAINTEXT,SECURE:SASL_PLAINTEXT", "SECURE is mapped to two different protocols"},
+        {SECURE "SECRUE:SASL_SSL", "SECURE has no security protocol"},
         {SECURE "SECURE", "listener.security.protocol.map=SECURE: 'SECURE' names no protocol"},
         {SECURE "SECURE:PLAINTEXT,OTHER:TLS",
          "map=SECURE:PLAINTEXT,OTHER:TLS: 'OTHER:TLS' names no protocol"},
@@ -121,23 +121,24 @@ static void addresses_that_nobody_can_use_are_refused(void **state)
 {
     static const struct row refused[] = {
         {"listeners=127.0.0.1:9092", "listeners=127.0.0.1:9092: '127.0.0.1:9092': no listener name"},
-        {"listeners=PLAINTEXT://:1,PLAINTEXT://:2", "two listeners of the same name"},
-        {"listeners=A://my host:1", "a character that no host has"},
+        {"listeners=PLAINTEXT://:1,PLAINTEXT://:2", "two listeners have the same name"},
+        {"listeners=A://my host:1", "an invalid character"},
         {"listeners=A://:1,B://127.0.0.1:1", "A and B have the same port 1"},
         {"listeners=A://127.0.0.1:1,B://127.0.0.1:1", "A and B have the same port 1"},
         {"listeners=A://0.0.0.0:1,B://127.0.0.1:1", "A and B have the same port 1"},
-        {"listeners=CONTROLLER://:9093", "all belong to Kafka's controllers"},
-        {"listeners=A://:1,B://:2\ncontroller.listener.names=b,A", "all belong to Kafka's controllers"},
+        {"listeners=CONTROLLER://:9093", "every listener is in controller.listener.names"},
+        {"listeners=A://:1,B://:2\ncontroller.listener.names=b,A",
+         "every listener is in controller.listener.names"},
         {"advertised.listeners=PLAINTEXT://0.0.0.0:1", "clients cannot connect to '0.0.0.0'"},
         {"listeners=A://:1,B://:2\nadvertised.listeners=C://host:1",
-         "no listener is named C; there are A, B"},
+         "no listener is named C; the listeners are A, B"},
         {"listeners=A://:1,B://:2\ninter.broker.listener.name=C",
-         "inter.broker.listener.name=C: no listener is named C; there are A, B"},
+         "inter.broker.listener.name=C: no listener is named C; the listeners are A, B"},
         {"inter.broker.listener.name=PLAINTEXT\nsecurity.inter.broker.protocol=PLAINTEXT",
          "delete one of them"},
         {"listeners=A://:1\nsecurity.inter.broker.protocol=PLAINTEXT",
          "security.inter.broker.protocol=PLAINTEXT: no listener is named PLAINTEXT; there are A"},
-        {"max.connections.per.ip=0", "max.connections.per.ip=0: nobody could connect"},
+        {"max.connections.per.ip=0", "max.connections.per.ip=0: no client could connect"},
     };
     static const struct row taken[] = {
         {"listeners=A://[::1]:1,B://127.0.0.1:1,C://127.0.0.2:1,D://[::1]:0,E://[::1]:0", ""},
@@ -151,16 +152,16 @@ static void addresses_that_nobody_can_use_are_refused(void **state)
          "advertised.listeners=PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093\n"
          "controller.listener.names=CONTROLLER\nlistener.security.protocol.map=CONTROLLER:PLAINTEXT,"
          "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL",
-         "warning: listeners: CONTROLLER left out: one node has no controllers"},
+         "warning: listeners: CONTROLLER is ignored: penstockd opens no controller listener"},
         {"listener.name.plaintext.ssl.keystore.type=PEM\nlistener.name.plaintext.plain.connections.max."
          "reauth.ms=1\n"
          "listener.name.controller.ssl.keystore.type=PEM",
          ""},
         {"listener.name.inside.ssl.keystore.type=PEM",
-         "warning: listener.name.inside.ssl.keystore.type is without effect: no listener has such a name"},
+         "warning: listener.name.inside.ssl.keystore.type has no effect: no listener has this name"},
         {"listener.name.PLAINTEXT.ssl.keystore.type=PEM",
          "expected in lower case: listener.name.LISTENER.ssl.keystore.type"},
-        {"listener.name.plaintext.plain.ssl.keystore.type=PEM", "is without effect"},
+        {"listener.name.plaintext.plain.ssl.keystore.type=PEM", "has no effect"},
     };
 
     (void)state;
@@ -194,7 +195,7 @@ static void a_cluster_is_joined_by_its_controllers(void **state)
         {"process.roles=broker,controller\ncontroller.quorum.bootstrap.servers=kafka:9093\nadvertised."
          "listeners=PLAINTEXT://kafka:9092",
          ""},
-        {"process.roles=broker", "this broker is a cluster of its own"},
+        {"process.roles=broker", "this broker runs standalone"},
     };
 
     (void)state;
@@ -218,7 +219,7 @@ static void what_restricts_clients_is_not_dropped(void **state)
         {"ssl.keystore.location=/k.jks\nsasl.enabled.mechanisms=SCRAM-SHA-512\nssl.provider=SunJSSE", ""},
         {"sasl.kerberos.service.name=kafka", "sasl.kerberos.service.name has no effect"},
         {"delegation.token.secret.key=x", "delegation.token.secret.key has no effect"},
-        {"default.replication.factor=3", "default.replication.factor=3 counts as 1"},
+        {"default.replication.factor=3", "default.replication.factor=3 is treated as 1"},
         {"log.retention.hour=5", "did you mean 'log.retention.hours'?"},
     };
 
@@ -251,7 +252,7 @@ static void files_of_other_editors_are_read(void **state)
     static const struct row refused[] = {
         {"\xef\xbb\xbflog.retention.hours=0\r\n", "log.retention.hours=0: expected"},
         {"# a comment\r\n\r\nlog.retention.hours=0\r\n", ":3: log.retention.hours=0: expected"},
-        {"\xff\xfel", "written as UTF-16"},
+        {"\xff\xfel", "the file is UTF-16"},
     };
     static const struct row taken[] = {
         {"\xef\xbb\xbf# a comment\r\nnum.partitions = 3 \r\n", ""},
@@ -268,11 +269,11 @@ static void an_open_broker_is_warned_of_once(void **state)
 #define ACLS "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
     static const struct row taken[] = {
         {ACLS "listeners=A://:0\nallow.everyone.if.no.acl.found=true", "everything that has no ACL"},
-        {"listeners=A://:0,B://10.0.0.1:0", "whoever reaches A " OPEN},
-        {"listeners=A://localhost:0,B://0.0.0.0:0", "whoever reaches B " OPEN},
+        {"listeners=A://:0,B://10.0.0.1:0", "any client that reaches A " OPEN},
+        {"listeners=A://localhost:0,B://0.0.0.0:0", "any client that reaches B " OPEN},
         {"listeners=A://localhost:0,B://127.1.2.3:0,C://[::1]:0", ""},
         {ACLS "listeners=A://:0", ""},
-        {ACLS "listeners=A://:0\nsuper.users=User:admin;User:ANONYMOUS", "whoever reaches A " OPEN},
+        {ACLS "listeners=A://:0\nsuper.users=User:admin;User:ANONYMOUS", "any client that reaches A " OPEN},
     };
     char said[2000];
 

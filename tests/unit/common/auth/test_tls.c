@@ -257,14 +257,14 @@ static void a_client_refuses_certificates_that_are_old_foreign_or_of_another_kin
         .signer = &ca, .name = "x", .hosts = "DNS:a.example", .usage = "clientAuth"};
     const struct meeting meetings[] = {
         {.broker = &old,
-         .client_says = "the broker's certificate has expired on 20",
+         .client_says = "the broker's certificate has expired: it was valid until 20",
          .broker_says = "expired"},
         {.broker = &young, .client_says = "is not valid before 20", .broker_says = "certificate"},
         {.broker = &foreign,
          .client_says = "is signed by CN=Another CA,O=Example, which is not in the trust store",
          .broker_says = "unknown CA"},
         {.broker = &own,
-         .client_says = "has signed itself and is not in the trust store",
+         .client_says = "is self-signed and is not in the trust store",
          .broker_says = "unknown CA"},
         {.broker = &of_a_client, .client_says = "may not be used by a server", .broker_says = "certificate"},
     };
@@ -288,10 +288,10 @@ static void a_broker_says_why_it_refuses_a_client(void **state)
         const struct certificate_spec *client;
         const char *broker_says, *client_says;
     } cases[] = {
-        {NULL, "the client has shown no certificate", "the broker wants a certificate from its clients"},
-        {&old, "the client's certificate has expired on 20",
+        {NULL, "the client presented no certificate", "the broker wants a certificate from its clients"},
+        {&old, "the client's certificate has expired: it was valid until 20",
          "the broker says that our certificate has expired"},
-        {&foreign, "is signed by CN=Another CA,O=Example", "does not know who has signed our certificate"},
+        {&foreign, "is signed by CN=Another CA,O=Example", "does not trust the CA of the client certificate"},
     };
 
     (void)state;
@@ -371,17 +371,17 @@ static void ends_meet_where_their_lists_do(void **state)
         const char *client_says;
     } cases[] = {
         {{"TLSv1.2"}, {"TLSv1.2,TLSv1.3"}, NULL},
-        {{"TLSv1.2"}, {"TLSv1.3"}, "the broker speaks no version of TLS that we do"},
+        {{"TLSv1.2"}, {"TLSv1.3"}, "the broker supports none of the enabled TLS versions"},
         {{"TLSv1.3,TLSv1.2,TLSv1.1,TLSv1"}, {"TLSv1.2"}, NULL},
         {{NULL, "TLS_AES_128_GCM_SHA256"}, {NULL, "TLS_AES_128_GCM_SHA256,TLS_AES_256_GCM_SHA384"}, NULL},
         {{NULL, "TLS_AES_128_GCM_SHA256"},
          {NULL, "TLS_AES_256_GCM_SHA384"},
-         "finds nothing in common with us"},
+         "has no cipher suite or TLS version in common"},
         {{NULL, "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"}, {NULL, "ECDHE-ECDSA-AES128-GCM-SHA256"}, NULL},
         {{NULL, "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"}, {NULL, "HIGH:!aNULL"}, NULL},
         {{NULL, "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"},
          {"TLSv1.3"},
-         "speaks no version of TLS that we do"},
+         "supports none of the enabled TLS versions"},
     };
 
     (void)state;
@@ -408,7 +408,7 @@ static void settings_that_cannot_work_are_refused(void **state)
         const char *complaint;
     } cases[] = {
         {{.server = true}, "ssl.keystore.location is missing"},
-        {{.protocols = "TLSv1.2,TLS"}, "TLS is unknown: take TLSv1.2,TLSv1.3"},
+        {{.protocols = "TLSv1.2,TLS"}, "TLS is unknown: use TLSv1.2,TLSv1.3"},
         {{.protocols = "TLSv1.1,SSLv3"}, "no longer safe"},
         {{.cipher_suites = "TLS_AES_256_GCM_SHA384,TLS_SMALL"}, "TLS_SMALL is unknown"},
         {{.cipher_suites = "SSL_RSA_WITH_RC4_128_MD5"}, "OpenSSL has none of them"},

@@ -100,10 +100,10 @@ static void what_is_wrong_with_a_key_store_is_said(void **state)
 {
     static const struct reading readings[] = {
         {.store = {"JKS", VECTORS "ec-key.jks", .password = "other"},
-         .complaint = "ec-key.jks is not opened by the password"},
+         .complaint = "ec-key.jks cannot be opened: the password is wrong"},
         {.store = {"JKS", VECTORS "ec-key.jks", STORE_SECRET}, .complaint = "see ssl.key.password"},
         {.store = {"JKS", VECTORS "ec-key.p12", .password = "other"},
-         .complaint = "is not opened by the password"},
+         .complaint = "cannot be opened: the password is wrong"},
         {.store = {"JKS", VECTORS "ec-key.p12"}, .complaint = "needs a password: none is set"},
         {.store = {"PKCS12", VECTORS "two-keys.p12", STORE_SECRET}, .complaint = "see ssl.key.password"},
         {.store = {"JCEKS", VECTORS "two-keys.jceks", STORE_SECRET}, .complaint = "see ssl.key.password"},
@@ -145,7 +145,7 @@ static void trust_stores_of_every_kind_are_read(void **state)
         {.store = {"PEM", VECTORS "ec-key.pem"}, "CN=EC broker,O=Example", 2}, /* the key is passed over */
         {.store = {"JKS", VECTORS "rsa-key.jks", STORE_SECRET}, "CN=RSA CA,O=Example", 2},
         {.store = {"JKS", VECTORS "trust.jks", .password = "other"},
-         .complaint = "is not opened by the password"},
+         .complaint = "cannot be opened: the password is wrong"},
         {.store = {"PEM", VECTORS "ec-sec1.pem"},
          .complaint = "ssl.truststore.location: " VECTORS "ec-sec1.pem holds no certificate"},
     };
