@@ -23,8 +23,9 @@ void option_put_range(const struct option_row *row, const char *unit, struct buf
         buf_append_text(out, row->min == -1 ? ", or -1" : ", or negative");
 }
 
-void option_begin_message(const struct option_row *row, const struct option_source *source, const char *kind,
-                          struct buf *messages)
+/* Begins a message: "error: file:12: key=text" */
+static void option_begin_message(const struct option_row *row, const struct option_source *source,
+                                 const char *kind, struct buf *messages)
 {
     struct str text = (row->flags & SECRET) != 0 ? STR_LITERAL("[hidden]") : option_trim(source->text);
 

@@ -77,9 +77,6 @@ struct option_source {
 MUST_CHECK enum pst_status option_value_read(const struct option_row *row, struct str text,
                                              const struct option_source *source, union option_value *ret,
                                              struct buf *messages);
-/* Begins a message: "error: file:12: key=text" */
-void option_begin_message(const struct option_row *row, const struct option_source *source, const char *kind,
-                          struct buf *messages);
 /* Appends the value as a string, such as "true" or "42". */
 void option_value_format(const struct option_row *row, union option_value value, struct buf *out);
 /* Appends the allowed range, such as "1 to 9 ms, or -1". */
