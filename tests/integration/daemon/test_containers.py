@@ -1,4 +1,4 @@
-"""Set-ups written for Apache's, Confluent's and Bitnami's images: variables, mounted files, users and certificates.
+"""Setups written for Apache's, Confluent's and Bitnami's images: variables, mounted files, users and certificates.
 
 A temporary directory stands for the container's root.  test_image.py runs the image itself."""
 import re, shutil
@@ -45,7 +45,7 @@ class Container(Broker):
         return subprocess.run([os.path.join(BUILD, "penstock"), "cluster", "ping", "-b", "127.0.0.1:%d" % port, *options],
                               capture_output=True, timeout=60).returncode == 0
 
-    def logs_in(self, user, password, mechanism="PLAIN", listener=None):
+    def authenticates(self, user, password, mechanism="PLAIN", listener=None):
         return self.admits(listener, security_protocol="SASL_PLAINTEXT", sasl_mechanism=mechanism, sasl_username=user,
                            sasl_password=password)
 
@@ -80,8 +80,8 @@ def a_jaas_file_gives_each_listener_its_users():
     users = {"OUTER": ("alice", 'a "$1'), "INNER": ("node", "n"), "OWN": ("own", "o")}
     for listener in users:
         for home, user in users.items():
-            assert container.logs_in(*user, listener=listener) == (home == listener), (listener, user)
-    assert not container.logs_in("old", "o") and is_closed_to_anonymous(container)
+            assert container.authenticates(*user, listener=listener) == (home == listener), (listener, user)
+    assert not container.authenticates("old", "o") and is_closed_to_anonymous(container)
     container.stop()
     for text, reason in (('KafkaServer {\n%s user_a="hush"\n};' % JAAS, "in line 3"),
                          ('KafkaServer { %s user_a="${hush}"; };' % JAAS, "no Java properties"),
@@ -111,7 +111,7 @@ def apaches_file_names_and_credentials_open_the_stores():
     container.is_refused("KAFKA_SSL_KEY_CREDENTIALS: cannot read")
 
 
-def bitnamis_users_log_in_with_every_mechanism():
+def bitnamis_users_authenticate_with_every_mechanism():
     container = Container({"/run/secrets/passwords": 'one,t"wo\n'},
                           KAFKA_CFG_LISTENERS="CLIENT://127.0.0.1:0,INTERNAL://127.0.0.1:0,CONTROLLER://:9093",
                           KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP="CLIENT:SASL_PLAINTEXT,INTERNAL:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
@@ -119,13 +119,13 @@ def bitnamis_users_log_in_with_every_mechanism():
                           KAFKA_INTER_BROKER_USER="node", KAFKA_INTER_BROKER_PASSWORD="three").start()
     wait_for(lambda: container.text().count("daemon.ready") == 2, "both listeners")
     for mechanism in ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"):
-        assert container.logs_in("alice", "one", mechanism) and container.logs_in("bob@example.org", 't"wo', mechanism), mechanism
-        assert not container.logs_in("user", "bitnami", mechanism)
-    assert container.logs_in("node", "three", listener="INTERNAL") and not container.logs_in("node", "three")
+        assert container.authenticates("alice", "one", mechanism) and container.authenticates("bob@example.org", 't"wo', mechanism), mechanism
+        assert not container.authenticates("user", "bitnami", mechanism)
+    assert container.authenticates("node", "three", listener="INTERNAL") and not container.authenticates("node", "three")
     assert is_closed_to_anonymous(container)
     container.mount("/run/secrets/passwords", 'new,t"wo')
     container.restart()
-    assert container.logs_in("alice", "new") and container.logs_in("alice", "one", "SCRAM-SHA-512")
+    assert container.authenticates("alice", "new") and container.authenticates("alice", "one", "SCRAM-SHA-512")
     assert container.text().count("is not this user's SCRAM password") == 1, container.text()
     container.stop()
     container.mount("/run/secrets/passwords", "one")
@@ -166,7 +166,7 @@ def a_mounted_file_is_read_and_variables_override_it():
     Container({"/docker-entrypoint-initdb.d/acls.sh": ""}).is_refused("no shell to run acls.sh")
 
 
-def data_of_another_image_are_found_and_keep_their_cluster_id():
+def another_images_data_is_found_and_keeps_its_cluster_id():
     container = Container(CLUSTER_ID="4L6g3nShT-eMCtK--X86sw").start()
     assert container.client().create_topic("t")[0] == 0 and container.cluster_id() == "4L6g3nShT-eMCtK--X86sw"
     container.stop()
@@ -270,15 +270,13 @@ def a_node_and_a_client_cannot_share_a_name_with_two_passwords():
                  "KAFKA_CFG_SASL_MECHANISM_INTER_BROKER_PROTOCOL": "SCRAM-SHA-256", "KAFKA_CLIENT_PASSWORDS": "hush1"}
     assert "hush" not in Container(KAFKA_INTER_BROKER_PASSWORD="hush2", **variables).is_refused("two different passwords")
     container = Container(KAFKA_INTER_BROKER_PASSWORD="hush1", **variables).start()
-    assert container.logs_in("user", "hush1") and container.logs_in("user", "hush1", "SCRAM-SHA-256")
+    assert container.authenticates("user", "hush1") and container.authenticates("user", "hush1", "SCRAM-SHA-256")
     container.stop()
 
 
 run(a_jaas_file_gives_each_listener_its_users, apaches_file_names_and_credentials_open_the_stores,
-    bitnamis_users_log_in_with_every_mechanism, bitnamis_certificates_are_found_and_clients_need_one,
-    a_mounted_file_is_read_and_variables_override_it, data_of_another_image_are_found_and_keep_their_cluster_id,
+    bitnamis_users_authenticate_with_every_mechanism, bitnamis_certificates_are_found_and_clients_need_one,
+    a_mounted_file_is_read_and_variables_override_it, another_images_data_is_found_and_keeps_its_cluster_id,
     several_nodes_never_start_as_separate_clusters, metadata_log_dir_holds_the_metadata,
-    an_upgrade_keeps_the_data_in_the_images_directory,
-    a_stale_metadata_log_is_not_used_while_a_directory_is_offline,
-    only_bitnamis_key_stores_require_client_certificates,
-    a_node_and_a_client_cannot_share_a_name_with_two_passwords)
+    an_upgrade_keeps_the_data_in_the_images_directory, a_stale_metadata_log_is_not_used_while_a_directory_is_offline,
+    only_bitnamis_key_stores_require_client_certificates, a_node_and_a_client_cannot_share_a_name_with_two_passwords)

@@ -1,4 +1,4 @@
-"""Broker settings that are altered while it runs take effect, and survive a restart."""
+"""Dynamic broker settings take effect at once, and survive a restart."""
 import glob, re, select
 from messages import ask
 from penstock import *
@@ -7,19 +7,19 @@ broker = Broker().start()
 client = broker.client()
 
 
-def answer(name, value, resource="", kind=4):
+def try_alter(name, value, resource="", kind=4):
     change = {"name": name, "value": value, "configOperation": 0 if value is not None else 1}
     return ask(client, "IncrementalAlterConfigs", 1, {"resources": [
         {"resourceType": kind, "resourceName": resource, "configs": [change]}]})["responses"][0]
 
 
 def alter(*change):
-    result = answer(*change)
+    result = try_alter(*change)
     assert result["errorCode"] == 0, result
 
 
 def refused(name, value, text):
-    result = answer(name, value, "1")
+    result = try_alter(name, value, "1")
     assert result["errorCode"] == 42 and text in result["errorMessage"], result
 
 
@@ -40,7 +40,7 @@ def message_max_bytes_moves_the_limit_of_topics():
     assert client.produce("own", large)[0] == 10
 
 
-def threads_come_and_connections_go_on():
+def thread_counts_change_without_dropping_connections():
     before = threads("loop-"), threads("worker-")
     alter("num.network.threads", "7")
     alter("num.io.threads", "9")
@@ -68,24 +68,24 @@ def connections_are_limited_from_now_on():
     assert late.receive()
 
 
-def a_restart_and_a_reload_keep_what_was_altered():
+def a_restart_and_a_reload_keep_altered_settings():
     global client
     broker.stop()
     broker.settings = ["message.max.bytes=300"]
     broker.start()
     client = broker.client()
     large = batch([b"x" * 1000])
-    assert client.produce("plain", large)[0] == 0  # 2000 for this broker
+    assert client.produce("plain", large)[0] == 0  # this broker's limit is 2000
     broker.process.send_signal(signal.SIGHUP)
     wait_for(lambda: " daemon.reloaded " in broker.text(), "the reload")
     assert client.produce("plain", large)[0] == 0
     alter("message.max.bytes", None, "1")
-    assert client.produce("plain", large)[0] == 10  # 900 for all
+    assert client.produce("plain", large)[0] == 10  # the cluster-wide limit is 900
     alter("message.max.bytes", None)
-    assert client.produce("plain", batch([b"x" * 300]))[0] == 10  # 300 of the command line
+    assert client.produce("plain", batch([b"x" * 300]))[0] == 10  # the command line's limit is 300
 
 
-def what_would_stop_a_start_is_refused():
+def a_value_that_would_prevent_startup_is_refused():
     refused("log.retention.ms", "0", "log.retention.ms must be unlimited (-1) or, greater than or equal to 1")
     refused("log.cleanup.policy", "compact, delet", "String must be one of: compact, delete")
     refused("compression.type", "zsdt", "String must be one of")
@@ -96,13 +96,13 @@ def what_would_stop_a_start_is_refused():
     alter("log.cleaner.max.compaction.lag.ms", None)
 
 
-def what_a_listener_has_of_its_own_may_change():
+def listener_settings_may_change():
     refused("ssl.keystore.location", "/new", "These security configs can be dynamically updated only per-listener using the "
             "listener prefix: [ssl.keystore.location]")
     refused("listener.name.plaintext.ssl.client.auth", "none", "Cannot update these configs dynamically: [listener.name.")
     refused("listener.name.plaintext.ssl.keystore.type", "BKS", "String must be one of: JKS, JCEKS, PKCS12, PEM")
     refused("listener.name.plaintext.max.connections", "0", "Invalid listener.name.plaintext.max.connections 0")
-    result = answer("listener.name.plaintext.ssl.keystore.location", "/new", "")
+    result = try_alter("listener.name.plaintext.ssl.keystore.location", "/new", "")
     assert (result["errorCode"], result["errorMessage"]) == (42, (
         "Cannot update these configs at default cluster level, broker id must be specified: "
         "[listener.name.plaintext.ssl.keystore.location]")), result
@@ -122,16 +122,16 @@ def what_a_listener_has_of_its_own_may_change():
         alter("listener.name.plaintext." + name, None, resource)
 
 
-def the_compaction_lags_of_a_topic_go_together():
+def a_topics_compaction_lags_must_be_consistent():
     text = "conflict topic config setting min.compaction.lag.ms (10) > max.compaction.lag.ms (5)"
     assert client.create_topic("lags", configs=[("min.compaction.lag.ms", "10"), ("max.compaction.lag.ms", "5")]) == (40, text)
     assert client.create_topic("lags", configs=[("max.compaction.lag.ms", "5")])[0] == 0
-    result = answer("min.compaction.lag.ms", "10", "lags", 2)
+    result = try_alter("min.compaction.lag.ms", "10", "lags", 2)
     assert (result["errorCode"], result["errorMessage"]) == (40, text), result
     alter("min.compaction.lag.ms", "5", "lags", 2)
 
 
-def a_file_that_contradicts_itself_is_not_taken_over():
+def an_inconsistent_file_is_not_reloaded():
     path = os.path.join(TMP, "reload.properties")
     command = broker.command
     with open(path, "w") as f:
@@ -180,8 +180,8 @@ def a_logger_is_turned_down_and_up():
     assert garbage() == 2
 
 
-run(message_max_bytes_moves_the_limit_of_topics, threads_come_and_connections_go_on,
-    connections_are_limited_from_now_on, what_would_stop_a_start_is_refused, what_a_listener_has_of_its_own_may_change,
-    the_compaction_lags_of_a_topic_go_together, a_restart_and_a_reload_keep_what_was_altered, every_event_has_its_logger,
-    a_logger_is_turned_down_and_up, a_file_that_contradicts_itself_is_not_taken_over)
+run(message_max_bytes_moves_the_limit_of_topics, thread_counts_change_without_dropping_connections,
+    connections_are_limited_from_now_on, a_value_that_would_prevent_startup_is_refused, listener_settings_may_change,
+    a_topics_compaction_lags_must_be_consistent, a_restart_and_a_reload_keep_altered_settings, every_event_has_its_logger,
+    a_logger_is_turned_down_and_up, an_inconsistent_file_is_not_reloaded)
 broker.stop()

@@ -1,6 +1,6 @@
 """Every broker setting of Kafka 4.3 and every variable of its images is obeyed, reported once, or refused.
 
-The tables of docs/kafka-settings.md are what the daemon says about each name; --write updates them."""
+The tables in broker/docs/kafka-settings.md are built from the daemon's message for each name; --write updates them."""
 import glob, re, sys
 from penstock import *
 
@@ -49,7 +49,7 @@ OPTIONS.update({"broker.id": "1", "log.dir": "/data", "config.providers": ""})
 
 
 def verdict(name, lines):
-    """(level, reason) of the only line about a name that is not obeyed."""
+    """Returns (level, reason) of the only message about a name that is not obeyed."""
     assert len(lines) == 1, "%s is reported %d times: %s" % (name, len(lines), lines)
     assert "unknown option" not in lines[0], "%s has no verdict: %s" % (name, lines[0])
     level = lines[0].split(":")[0]
@@ -80,7 +80,7 @@ def table(verdicts):
         for (level, reason), names in sorted(rows.items()))
 
 
-def what_restricts_clients_is_refused():
+def settings_that_restrict_clients_are_refused():
     verdicts = verdicts_of_settings(KAFKA_4)
     assert sorted(key for key, (level, _) in verdicts.items() if level == "error") == MUST_BE_REFUSED
     for key in ("ssl.engine.factory.class", "listener.name.a.ssl.engine.factory.class",
@@ -177,6 +177,6 @@ def a_setting_is_refused_only_where_it_would_apply():
     assert status == 0 and "a separate cluster" in said, said
 
 
-run(what_restricts_clients_is_refused, obeyed_variables_are_known, every_name_has_the_verdict_that_the_manual_gives,
+run(settings_that_restrict_clients_are_refused, obeyed_variables_are_known, every_name_has_the_verdict_that_the_manual_gives,
     a_security_setting_in_the_metadata_is_not_dropped, the_metadata_log_gets_a_snapshot_at_the_configured_size,
     a_setting_is_refused_only_where_it_would_apply)

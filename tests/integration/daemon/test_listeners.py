@@ -1,4 +1,4 @@
-"""Several listeners: clients of each are told its own address."""
+"""With several listeners, each one advertises its own address."""
 import fcntl, shutil, sys
 
 from messages import ask
@@ -6,11 +6,11 @@ from penstock import *
 
 
 def told(client):
-    """The addresses in an answer to Metadata."""
+    """Returns the broker addresses in a Metadata response."""
     return [(broker["host"], broker["port"]) for broker in ask(client, "Metadata", 9, {"topics": []})["brokers"]]
 
 
-def each_listener_tells_its_own_address():
+def each_listener_advertises_its_own_address():
     broker = Broker("several", settings=[
         "listeners=INSIDE://127.0.0.1:0,OUTSIDE://127.0.0.2:0,SIX://[::1]:0,QUIET://127.0.0.1:0",
         "listener.security.protocol.map=INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT,SIX:PLAINTEXT,QUIET:PLAINTEXT",
@@ -22,7 +22,7 @@ def each_listener_tells_its_own_address():
     assert told(clients["INSIDE"]) == [("localhost", ports["INSIDE"])]
     assert told(clients["OUTSIDE"]) == [("broker.example", 1234)]
     assert told(clients["SIX"]) == [("::1", ports["SIX"])]
-    assert told(clients["QUIET"]) == [("127.0.0.1", ports["QUIET"])]  # left out: its own address
+    assert told(clients["QUIET"]) == [("127.0.0.1", ports["QUIET"])]  # not in advertised.listeners, so it uses its bound address
     assert clients["QUIET"].create_topic("t")[0] == 0 and clients["SIX"].produce("t", batch([b"v"])) == (0, 0)
     assert clients["QUIET"].read_all("t") == [b"v"]
     broker.stop()
@@ -38,8 +38,8 @@ def an_empty_host_is_every_address_of_both_families():
 ALONE = ["unshare", "--user", "--map-root-user", "--net", "--uts", "--mount"]
 
 
-def an_empty_host_is_told_by_the_machines_full_name():
-    """Others may not be able to resolve the short one."""
+def an_empty_host_advertises_the_machines_full_name():
+    """Other machines may be unable to resolve the short name."""
     if shutil.which(ALONE[0]) is None or subprocess.run([*ALONE, "true"], capture_output=True).returncode != 0:
         print("no other host name can be given here: what clients are told is not tested")
         return
@@ -47,7 +47,7 @@ def an_empty_host_is_told_by_the_machines_full_name():
 
 
 def on_another_machine(name):
-    """In namespaces of our own."""
+    """Runs in separate namespaces."""
     up = struct.pack("16sh14x", b"lo", 1)
     fcntl.ioctl(socket.socket(), 0x8914, up)  # SIOCSIFFLAGS, IFF_UP
     hosts = os.path.join(TMP, "hosts")
@@ -63,5 +63,5 @@ def on_another_machine(name):
 if len(sys.argv) > 1:
     on_another_machine(sys.argv[1])
     sys.exit()
-run(each_listener_tells_its_own_address, an_empty_host_is_every_address_of_both_families,
-    an_empty_host_is_told_by_the_machines_full_name)
+run(each_listener_advertises_its_own_address, an_empty_host_is_every_address_of_both_families,
+    an_empty_host_advertises_the_machines_full_name)

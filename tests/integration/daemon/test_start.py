@@ -1,4 +1,4 @@
-"""Why a daemon does not start: it says what is wrong, where, and what to do, and ends with a status that is not 0."""
+"""A daemon that cannot start says what is wrong, where, and what to do, and exits with a non-zero status."""
 import shutil, subprocess
 from penstock import *
 
@@ -13,7 +13,7 @@ def refused(settings, *texts, port=0):
     for text in texts:
         assert text in result.stderr, (text, result.stderr)
     said = [line for line in result.stderr.splitlines() if line.startswith(("error", "penstockd"))]
-    assert len(said) == 2, result.stderr  # the reason, and that it has not started
+    assert len(said) == 2, result.stderr  # the reason, and the "not started" line
 
 
 def copy_of_first(name, change):
@@ -35,7 +35,7 @@ def an_address_of_another_machine():
     refused(["listeners=PLAINTEXT://192.0.2.1:9092"], "192.0.2.1", "is not this machine")
 
 
-def a_listener_that_would_not_be_what_its_name_says():
+def a_listener_whose_name_contradicts_its_protocol():
     refused(["listeners=SSL://127.0.0.1:0"], "SSL", "ssl.keystore.location")
 
 
@@ -77,12 +77,12 @@ def a_directory_that_cannot_be_written():
         refused(["log.dirs=%s-closed/below" % path], path, "Permission denied")
 
 
-def nothing_is_lost_by_all_that():
+def failed_starts_lose_no_data():
     first.restart()
     assert first.client().produce("t", batch([b"v"])) == (0, 0)
 
 
-run(a_port_in_use, an_address_of_another_machine, a_listener_that_would_not_be_what_its_name_says,
-    a_directory_of_a_running_broker, a_lock_that_cannot_be_written, a_directory_of_another_node, directories_of_two_clusters,
-    a_directory_of_a_newer_version, a_directory_that_cannot_be_written, nothing_is_lost_by_all_that)
+run(a_port_in_use, an_address_of_another_machine, a_listener_whose_name_contradicts_its_protocol, a_directory_of_a_running_broker,
+    a_lock_that_cannot_be_written, a_directory_of_another_node, directories_of_two_clusters, a_directory_of_a_newer_version,
+    a_directory_that_cannot_be_written, failed_starts_lose_no_data)
 first.stop()

@@ -1,4 +1,4 @@
-"""SIGTERM in the middle of load: the daemon ends promptly, cleanly, and what it acknowledged is there."""
+"""On SIGTERM under load, the daemon exits promptly and cleanly, and keeps every acknowledged record."""
 import threading
 from penstock import *
 
@@ -8,7 +8,7 @@ SMALL = batch([b"x" * 50])
 
 
 class Load:
-    """Clients on threads of their own that work until the broker hangs up; an error code ends the test."""
+    """Client threads that work until the broker closes their connections. An error code fails the test."""
 
     def __init__(self, broker):
         self.broker, self.acknowledged, self.wrong = broker, {"large": 0, "small": 0}, []
@@ -60,7 +60,7 @@ class Load:
     def make_and_drop(self):
         client, waiting = self.broker.client(60), self.broker.client(60)
         while True:
-            assert client.create_topic("short", partitions=4)[0] in (0, 36)  # a stop may have left it
+            assert client.create_topic("short", partitions=4)[0] in (0, 36)  # it may exist from before a stop
             part = struct.pack(">iqi", 1, 0, 1 << 20)
             waiting.send(1, 4, struct.pack(">iiiib", -1, 30000, 1, 50 << 20, 0) +
                          array([string("short") + array([part])]))
@@ -71,10 +71,10 @@ class Load:
 
 
 def stop_while_starting(broker):
-    """A start that takes for ever ends by SIGTERM, and costs nothing."""
+    """SIGTERM ends a startup that hangs, and no data is lost."""
     path = os.path.join(broker.dir, "small-0", "leader-epoch-checkpoint")
     os.rename(path, path + ".kept")
-    os.mkfifo(path)  # whoever opens it waits for a writer
+    os.mkfifo(path)  # opening it blocks until there is a writer
     with open(broker.log, "ab") as out:
         process = subprocess.Popen(broker.command(), stdout=out, stderr=out, stdin=subprocess.DEVNULL)
 

@@ -1,5 +1,5 @@
-"""Access control entries: made, found and deleted as by Apache Kafka, obeyed from the next request on, there after
-kill -9. Clients are told apart by where they connect from: 127.0.0.1 is the administrator."""
+"""ACLs are created, described and deleted as in Apache Kafka, apply from the next request, and survive
+kill -9. Clients are distinguished by their source address: 127.0.0.1 is the administrator."""
 from messages import ask
 from penstock import *
 
@@ -8,7 +8,7 @@ ANY, TOPIC, GROUP, CLUSTER = 1, 2, 3, 4
 MATCH, LITERAL, PREFIXED = 2, 3, 4
 ALL, READ, WRITE, DESCRIBE = 2, 3, 4, 8
 DENY, ALLOW = 2, 3
-MANY = 10000  # as many as one request may make
+MANY = 10000  # the most that one request may create
 
 broker = Broker(settings=["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
                           "allow.everyone.if.no.acl.found=true", "super.users=User:admin;User:root"]).start()
@@ -38,31 +38,31 @@ def exactly(acl):
 
 
 def create(client, *acls):
-    """Error codes and texts."""
+    """Returns the error codes and messages."""
     results = ask(client, "CreateAcls", 3, {"creations": list(acls)})["results"]
     return [(result["errorCode"], result["errorMessage"]) for result in results]
 
 
 def delete(client, *filters):
-    """Each filter's error code, and the names it found."""
+    """Returns each filter's error code and the names that it matched."""
     results = ask(client, "DeleteAcls", 3, {"filters": list(filters)})["filterResults"]
     return [(result["errorCode"], sorted(acl["resourceName"] for acl in result["matchingAcls"])) for result in results]
 
 
 def describe(client, wanted_acls):
-    answer = ask(client, "DescribeAcls", 3, wanted_acls)
-    assert answer["errorCode"] == NOTHING, answer
-    return [(resource["resourceName"], [acl["principal"] for acl in resource["acls"]]) for resource in answer["resources"]]
+    response = ask(client, "DescribeAcls", 3, wanted_acls)
+    assert response["errorCode"] == NOTHING, response
+    return [(resource["resourceName"], [acl["principal"] for acl in resource["acls"]]) for resource in response["resources"]]
 
 
 def administrators():
     return entry("kafka-cluster", ALL, host="127.0.0.1", resource=CLUSTER), entry("*", ALL, host="127.0.0.1")
 
 
-def the_first_entry_closes_the_door():
+def the_first_acl_closes_a_resource():
     admin, other = From("127.0.0.1"), From("127.0.0.2")
     assert other.create_topic("t")[0] == NOTHING
-    assert create(other, entry("other")) == [(NOTHING, None)]  # nothing is said about the cluster yet
+    assert create(other, entry("other")) == [(NOTHING, None)]  # no ACL covers the cluster yet
     assert create(admin, *administrators()) == [(NOTHING, None)] * 2
     assert [code for code, _ in create(other, entry(), entry())] == [CLUSTER_REFUSED] * 2
     assert delete(other, wanted()) == [(CLUSTER_REFUSED, [])]
@@ -85,19 +85,19 @@ def entries_are_found_by_filters():
     assert describe(admin, wanted(TOPIC, "pay")) == [("pay", ["User:b"])]
 
 
-def what_cannot_be_read_ends_the_connection():
+def an_unreadable_request_closes_the_connection():
     unknown = dict(wanted(), operation=0)
     for name, body in (("DescribeAcls", unknown), ("DeleteAcls", {"filters": [wanted(), unknown]}),
                        ("CreateAcls", {"creations": [entry(), entry(permission=0)]})):
         try:
-            answer = ask(From("127.0.0.1"), name, 3, body)
+            response = ask(From("127.0.0.1"), name, 3, body)
         except Closed:
             continue
-        raise AssertionError("%s was answered: %s" % (name, answer))
+        raise AssertionError("%s got a response: %s" % (name, response))
     assert create(From("127.0.0.1"), entry(operation=99)) == [(INVALID, "Invalid operation UNKNOWN")]
 
 
-def permissions_count_from_the_next_request_on():
+def permissions_apply_from_the_next_request():
     admin, other = From("127.0.0.1"), From("127.0.0.2")
     data = batch([b"x"])
     assert other.produce("t", data)[0] == TOPIC_REFUSED
@@ -120,7 +120,7 @@ def refusals_and_changes_are_logged():
     assert 'acl.deleted principal="User:ANONYMOUS" host=127.0.0.1 entry="DENY ALL' in text
 
 
-def entries_are_there_after_kill():
+def acls_survive_a_kill():
     before = describe(From("127.0.0.1"), wanted())
     broker.restart()
     assert describe(From("127.0.0.1"), wanted()) == before
@@ -150,7 +150,6 @@ def many_entries_cost_little():
     assert len(describe(From("127.0.0.1"), wanted())) > 10 * MANY
 
 
-run(the_first_entry_closes_the_door, entries_are_found_by_filters, what_cannot_be_read_ends_the_connection,
-    permissions_count_from_the_next_request_on, refusals_and_changes_are_logged, entries_are_there_after_kill,
-    many_entries_cost_little)
+run(the_first_acl_closes_a_resource, entries_are_found_by_filters, an_unreadable_request_closes_the_connection,
+    permissions_apply_from_the_next_request, refusals_and_changes_are_logged, acls_survive_a_kill, many_entries_cost_little)
 broker.stop()

@@ -1,4 +1,4 @@
-"""The log says who deleted or changed what, and why a login failed.  It keeps secrets, and no client can forge or flood it."""
+"""The log says who deleted or changed what, and why an authentication failed.  It has no secrets, and no client can forge or flood it."""
 import base64, hashlib, json, re, struct
 from messages import ask
 from penstock import *
@@ -13,7 +13,7 @@ SASL = ["listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "sasl.
 
 
 def lines_of(action, event):
-    """What follows the event's name in the lines that the action causes.  They are written before the response."""
+    """Returns the fields of the event's log lines that the action causes.  They are written before the response."""
     since = len(broker.text())
     action()
     return [line.split(" %s " % event, 1)[1] for line in broker.text()[since:].splitlines() if line.split()[2] == event]
@@ -84,23 +84,23 @@ def settings_are_logged_without_secrets():
                   {"entries": [{"entity": entity, "ops": [{"key": "producer_byte_rate", "value": 1024.0}]}]})
 
 
-def log_in(mechanism, first, answer_challenge=None):
+def connect_as(mechanism, first, respond_to_challenge=None):
     other = Client(broker.port_of("SASL_PLAINTEXT"))
     ask(other, "SaslHandshake", 1, {"mechanism": mechanism})
     response = ask(other, "SaslAuthenticate", 1, {"authBytes": first})
-    if answer_challenge:
-        response = ask(other, "SaslAuthenticate", 1, {"authBytes": answer_challenge(response["authBytes"].split(b",")[0][2:])})
+    if respond_to_challenge:
+        response = ask(other, "SaslAuthenticate", 1, {"authBytes": respond_to_challenge(response["authBytes"].split(b",")[0][2:])})
     other.close()
     assert response["errorCode"] == 58, response
     return response["errorMessage"]
 
 
 def expect_refusal(user, reason, *login):
-    lines = lines_of(lambda: log_in(*login), "login.refused")
+    lines = lines_of(lambda: connect_as(*login), "login.refused")
     assert len(lines) == 1 and 'mechanism=%s user="%s" reason="' % (login[0], user) in lines[0] and reason in lines[0], lines
 
 
-def passwords_and_failed_logins_are_logged():
+def password_changes_and_failed_authentications_are_logged():
     credential = {"name": "bob", "mechanism": 1, "iterations": 4096, "salt": b"pepper",
                   "saltedPassword": hashlib.pbkdf2_hmac("sha256", b"right", b"pepper", 4096)}
     expect_change("user.password.set", 'user="bob" mechanism=SCRAM-SHA-256', "AlterUserScramCredentials", 0,
@@ -112,7 +112,7 @@ def passwords_and_failed_logins_are_logged():
     expect_refusal("nobody", "has no password", "SCRAM-SHA-256", b"n,,n=nobody,r=abc")
     expect_refusal("bob", "wrong password", "SCRAM-SHA-256", b"n,,n=bob,r=abc", lambda nonce: b"c=biws,r=" + nonce + proof)
     expect_refusal("bob", "upgrade librdkafka", "SCRAM-SHA-256", b"n,,n=bob,r=abc", lambda nonce: b"c=biws,r=abc" + nonce + proof)
-    assert "invalid credentials" in log_in("SCRAM-SHA-256", b"n,,n=nobody,r=abc"), "the client must not learn the reason"
+    assert "invalid credentials" in connect_as("SCRAM-SHA-256", b"n,,n=nobody,r=abc"), "the client must not learn the reason"
     assert "guess" not in broker.text() and "pepper" not in broker.text()
     expect_change("user.password.deleted", 'user="bob" mechanism=SCRAM-SHA-256', "AlterUserScramCredentials", 0,
                   {"deletions": [{"name": "bob", "mechanism": 1}]})
@@ -120,13 +120,13 @@ def passwords_and_failed_logins_are_logged():
 
 def a_client_cannot_flood_the_log():
     began = time.monotonic()
-    lines = lines_of(lambda: [log_in("PLAIN", b"\0eve\0guess") for _ in range(300)], "login.refused")
+    lines = lines_of(lambda: [connect_as("PLAIN", b"\0eve\0guess") for _ in range(300)], "login.refused")
     assert len(lines) <= 10 * (time.monotonic() - began + 2), len(lines)
     topics = [{"name": "t", "partitions": [{"partitionIndex": 0, "offset": 3}] * 1000}]
     began = time.monotonic()
     lines = lines_of(lambda: [ask(client, "DeleteRecords", 1, {"topics": topics}) for _ in range(12)], "records.deleted")
     assert 9900 <= len(lines) <= 10000 + 10 * (time.monotonic() - began + 1), len(lines)
-    expect_change("topic.deleted", 'topic="aged"', "DeleteTopics", 1, {"topicNames": ["aged"]})  # other events go on
+    expect_change("topic.deleted", 'topic="aged"', "DeleteTopics", 1, {"topicNames": ["aged"]})  # other events are still logged
     wait_for(lambda: ask(client, "DeleteRecords", 1, {"topics": topics}) and " before_offset=3 suppressed=" in broker.text(),
              "the number of lines left out")
 
@@ -151,7 +151,7 @@ broker = Broker(settings=SASL + ["log.retention.check.interval.ms=50", "offsets.
 client = Client(broker.port_of("PLAINTEXT"))
 try:
     run(topics_are_logged_without_an_authorizer, deleted_records_groups_and_offsets_are_logged, retention_names_its_reason,
-        settings_are_logged_without_secrets, passwords_and_failed_logins_are_logged, a_client_cannot_flood_the_log,
+        settings_are_logged_without_secrets, password_changes_and_failed_authentications_are_logged, a_client_cannot_flood_the_log,
         json_lines_keep_their_fields_and_no_acl_is_said_to_change)
 finally:
     broker.stop()

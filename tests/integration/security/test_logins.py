@@ -1,4 +1,4 @@
-"""How clients log in, by the wire: SCRAM, PLAIN, both forms of tokens, sessions that end, and all that is refused."""
+"""SASL on the wire: SCRAM, PLAIN, framed and bare tokens, session expiry, and failed authentications."""
 import base64, hashlib, hmac
 from messages import MESSAGES, ask, encode
 from penstock import *
@@ -30,15 +30,15 @@ def plain(user, password):
 
 
 def handshake(client, mechanism, version=1):
-    answer = ask(client, "SaslHandshake", version, {"mechanism": mechanism})
-    return answer["errorCode"], answer["mechanisms"]
+    response = ask(client, "SaslHandshake", version, {"mechanism": mechanism})
+    return response["errorCode"], response["mechanisms"]
 
 
 def authenticate(client, token, version=2):
     return ask(client, "SaslAuthenticate", version, {"authBytes": token})
 
 
-def log_in(listener, user, password):
+def connect_as(listener, user, password):
     client = connect(listener)
     assert handshake(client, "PLAIN")[0] == 0
     assert authenticate(client, plain(user, password))["errorCode"] == 0
@@ -57,11 +57,11 @@ def is_closed(client):
 
 
 def closes_late(client, began):
-    """A refusal takes its time, so that guessing does."""
+    """A failure is delayed, which slows down password guessing."""
     return is_closed(client) and time.monotonic() - began >= DELAY_MS / 1000
 
 
-# ---- SCRAM, written once more ----
+# ---- an independent SCRAM client ----
 
 def salted(mechanism, password, salt, iterations=4096):
     return hashlib.pbkdf2_hmac(HASHES[mechanism][1], password.encode(), salt, iterations)
@@ -70,23 +70,23 @@ def salted(mechanism, password, salt, iterations=4096):
 def set_password(mechanism, user, password):
     wanted = {"name": user, "mechanism": HASHES[mechanism][0], "iterations": 4096, "salt": b"salt",
               "saltedPassword": salted(mechanism, password, b"salt")}
-    answer = ask(connect("ADMIN"), "AlterUserScramCredentials", 0, {"upsertions": [wanted]})
-    return [result["errorCode"] for result in answer["results"]]
+    response = ask(connect("ADMIN"), "AlterUserScramCredentials", 0, {"upsertions": [wanted]})
+    return [result["errorCode"] for result in response["results"]]
 
 
 def remove_password(mechanism, user):
-    answer = ask(connect("ADMIN"), "AlterUserScramCredentials", 0,
+    response = ask(connect("ADMIN"), "AlterUserScramCredentials", 0,
                  {"deletions": [{"name": user, "mechanism": HASHES[mechanism][0]}]})
-    return [result["errorCode"] for result in answer["results"]]
+    return [result["errorCode"] for result in response["results"]]
 
 
 def described():
-    answer = ask(connect("ADMIN"), "DescribeUserScramCredentials", 0, {"users": None})
-    return {r["user"]: [(i["mechanism"], i["iterations"]) for i in r["credentialInfos"]] for r in answer["results"]}
+    response = ask(connect("ADMIN"), "DescribeUserScramCredentials", 0, {"users": None})
+    return {r["user"]: [(i["mechanism"], i["iterations"]) for i in r["credentialInfos"]] for r in response["results"]}
 
 
 def scram(send, mechanism, user, password):
-    """The exchange; send(token) is the answer to it. Returns whether the server knew the password, too."""
+    """Runs the exchange; send(token) returns the server's response. Returns whether the server's signature is correct."""
     sign = lambda key, text: hmac.new(key, text, HASHES[mechanism][1]).digest()
     bare = b"n=" + user.encode() + b",r=nonce"
     first = send(b"n,," + bare)
@@ -96,8 +96,8 @@ def scram(send, mechanism, user, password):
     everything = b",".join((bare, first, final))
     client_key = sign(secret, b"Client Key")
     proof = bytes(a ^ b for a, b in zip(client_key, sign(hashlib.new(HASHES[mechanism][1], client_key).digest(), everything)))
-    answer = send(final + b",p=" + base64.b64encode(proof))
-    return answer == b"v=" + base64.b64encode(sign(sign(secret, b"Server Key"), everything))
+    response = send(final + b",p=" + base64.b64encode(proof))
+    return response == b"v=" + base64.b64encode(sign(sign(secret, b"Server Key"), everything))
 
 
 class Refused(Exception):
@@ -106,10 +106,10 @@ class Refused(Exception):
 
 def tokens_to(client):
     def send(token):
-        answer = authenticate(client, token)
-        if answer["errorCode"]:
-            raise Refused(answer["errorCode"], answer["errorMessage"])
-        return answer["authBytes"]
+        response = authenticate(client, token)
+        if response["errorCode"]:
+            raise Refused(response["errorCode"], response["errorMessage"])
+        return response["authBytes"]
     return send
 
 
@@ -127,18 +127,18 @@ def refusal(mechanism, user, password):
 
 # ---- tests ----
 
-def users_log_in_by_plain():
+def users_authenticate_with_plain():
     for version in (0, 1, 2):
         client = connect("CLIENTS")
         assert ask(client, "ApiVersions", 3, {"clientSoftwareName": "a", "clientSoftwareVersion": "1"})["errorCode"] == 0
         assert handshake(client, "PLAIN") == (0, ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"])
-        answer = authenticate(client, plain("alice", "alice-secret"), version)
-        assert answer["errorCode"] == 0 and answer["authBytes"] == b"" and answer["errorMessage"] == "", answer
-        assert answer.get("sessionLifetimeMs", 0) == 0
+        response = authenticate(client, plain("alice", "alice-secret"), version)
+        assert response["errorCode"] == 0 and response["authBytes"] == b"" and response["errorMessage"] == "", response
+        assert response.get("sessionLifetimeMs", 0) == 0
         assert is_served(client)
 
 
-def users_log_in_by_scram_as_long_as_they_have_a_password():
+def users_authenticate_with_scram_while_they_have_a_password():
     for mechanism in HASHES:
         assert set_password(mechanism, "carol", "secret of " + mechanism) == [0]
         client = connect("CLIENTS")
@@ -186,14 +186,14 @@ def old_clients_send_bare_tokens():
     assert closes_late(client, began)
 
 
-def a_refusal_says_why_after_a_while_and_ends_the_connection():
+def a_failure_is_delayed_and_closes_the_connection():
     texts = {plain("alice", "wrong"): "Authentication failed: Invalid username or password",
              plain("nobody", "wrong"): "Authentication failed: Invalid username or password",
              b"bob" + plain("alice", "alice-secret"): "Authentication failed: Client requested an authorization id that is "
                                                       "different from username",
              plain("*", "x"): "Authentication failed: a user cannot be called *",
              b"": "Invalid SASL/PLAIN response: expected 3 tokens, got 1"}
-    other = log_in("CLIENTS", "bob", "b")
+    other = connect_as("CLIENTS", "bob", "b")
     for token, text in texts.items():
         client = connect("CLIENTS")
         handshake(client, "PLAIN")
@@ -205,15 +205,15 @@ def a_refusal_says_why_after_a_while_and_ends_the_connection():
         assert closes_late(client, began), text
 
 
-def a_mechanism_that_is_not_enabled_is_refused_with_those_that_are():
+def a_disabled_mechanism_gets_the_list_of_enabled_ones():
     for mechanism in ("GSSAPI", "plain", "OAUTHBEARER", ""):
         client, began = connect("CLIENTS"), time.monotonic()
         assert handshake(client, mechanism) == (33, ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"])
         assert closes_late(client, began)
 
 
-def nothing_else_is_served_before_a_login():
-    """Neither at the beginning nor after ApiVersions, which is answered once; a failed one may be asked again."""
+def nothing_else_is_served_before_authentication():
+    """This also holds after ApiVersions, which is served once; only a failed ApiVersions may be repeated."""
     requests = {int(m.key): m for m in MESSAGES.values() if m.kind == "request"}
     versions = connect("ADMIN").api_versions()
     for key, (_, version) in versions.items():
@@ -246,15 +246,15 @@ def another_request_among_tokens_gets_its_own_error():
     assert is_closed(client)
 
 
-def a_login_out_of_place_is_answered_with_an_error():
-    for client in (connect("ADMIN"), log_in("CLIENTS", "alice", "alice-secret")):
+def an_unexpected_sasl_request_gets_an_error():
+    for client in (connect("ADMIN"), connect_as("CLIENTS", "alice", "alice-secret")):
         assert handshake(client, "PLAIN") == (34, [])
         assert authenticate(client, plain("alice", "alice-secret"))["errorCode"] == 34
         assert is_served(client)
 
 
-def strangers_send_small_frames():
-    """Whole, too large by a byte, and cut off anywhere."""
+def frames_are_limited_before_authentication():
+    """Sends frames that are complete, one byte too large, and truncated at every position."""
     for size in (524288, 524289):
         client = connect("CLIENTS")
         handshake(client, "PLAIN", 0)
@@ -263,7 +263,7 @@ def strangers_send_small_frames():
         if size == 524288:
             client.send_raw(bytes(size))
         assert closes_late(client, began), size
-    client = log_in("CLIENTS", "alice", "alice-secret")
+    client = connect_as("CLIENTS", "alice", "alice-secret")
     client.send_raw(struct.pack(">i", 524289) + struct.pack(">hhih", 3, 1, 7, -1) + array([]) + bytes(524289 - 14))
     assert client.receive()[0] == 7
     whole = connect("CLIENTS").frame(17, 1, string("PLAIN"))
@@ -273,8 +273,8 @@ def strangers_send_small_frames():
         assert is_closed(client), length
 
 
-def a_session_ends_unless_its_client_logs_in_again():
-    client, idle = log_in("SHORT", "alice", "alice-secret"), log_in("SHORT", "alice", "alice-secret")
+def a_session_ends_unless_its_client_reauthenticates():
+    client, idle = connect_as("SHORT", "alice", "alice-secret"), connect_as("SHORT", "alice", "alice-secret")
     time.sleep(1.1)
     assert handshake(idle, "PLAIN")[0] == 0
     assert authenticate(idle, plain("alice", "alice-secret"))["sessionLifetimeMs"] == 1000
@@ -282,17 +282,17 @@ def a_session_ends_unless_its_client_logs_in_again():
     assert is_closed(client)
 
 
-def a_session_is_renewed_once_a_second():
-    """For the first time at once."""
-    def renew_twice_within_a_second():
-        client = log_in("LONG", "alice", "alice-secret")
+def reauthentication_is_limited_to_once_a_second():
+    """The first reauthentication may follow the authentication immediately."""
+    def reauthenticate_twice_within_a_second():
+        client = connect_as("LONG", "alice", "alice-secret")
         began = time.monotonic()
         assert handshake(client, "PLAIN")[0] == 0
         assert authenticate(client, plain("alice", "alice-secret"))["sessionLifetimeMs"] == 600000
         response = handshake(client, "PLAIN")
         return (client, response) if time.monotonic() - began < 1 else None
 
-    client, response = wait_for(renew_twice_within_a_second, "an attempt that takes less than a second", 60)
+    client, response = wait_for(reauthenticate_twice_within_a_second, "an attempt that takes less than a second", 60)
     assert response == (34, [])
     assert is_served(client)
     time.sleep(1)
@@ -301,12 +301,12 @@ def a_session_is_renewed_once_a_second():
     assert is_served(client)
 
 
-def a_session_goes_on_with_the_same_user_and_mechanism():
-    client = log_in("LONG", "alice", "alice-secret")
+def reauthentication_needs_the_same_user_and_mechanism():
+    client = connect_as("LONG", "alice", "alice-secret")
     handshake(client, "PLAIN")
     began = time.monotonic()
-    answer = authenticate(client, plain("bob", "b"))
-    assert (answer["errorCode"], answer["errorMessage"]) == \
+    response = authenticate(client, plain("bob", "b"))
+    assert (response["errorCode"], response["errorMessage"]) == \
         (58, "Cannot change principals during re-authentication from User.alice: User.bob")
     assert closes_late(client, began)
     client = connect("LONG")
@@ -318,14 +318,14 @@ def a_session_goes_on_with_the_same_user_and_mechanism():
         except Refused as error:
             assert error.args == (58, "Cannot change principals during re-authentication from User.erin: User.frank")
     assert user == "frank" and is_closed(client)
-    client = log_in("LONG", "alice", "alice-secret")
+    client = connect_as("LONG", "alice", "alice-secret")
     assert handshake(client, "SCRAM-SHA-256")[0] == 0
     began = time.monotonic()
     client.send(36, 2, b"\0\x01\0")
     assert closes_late(client, began)
 
 
-def one_line_tells_of_a_refusal_and_no_password():
+def a_failure_is_logged_once_without_the_password():
     since = len(broker.text())
     client = connect("CLIENTS")
     handshake(client, "PLAIN")
@@ -338,10 +338,11 @@ def one_line_tells_of_a_refusal_and_no_password():
 
 
 broker.start()
-run(users_log_in_by_plain, users_log_in_by_scram_as_long_as_they_have_a_password, passwords_survive_a_kill,
-    old_clients_send_bare_tokens, a_refusal_says_why_after_a_while_and_ends_the_connection,
-    a_mechanism_that_is_not_enabled_is_refused_with_those_that_are, nothing_else_is_served_before_a_login,
-    another_request_among_tokens_gets_its_own_error, a_login_out_of_place_is_answered_with_an_error,
-    strangers_send_small_frames, a_session_ends_unless_its_client_logs_in_again, a_session_is_renewed_once_a_second,
-    a_session_goes_on_with_the_same_user_and_mechanism, one_line_tells_of_a_refusal_and_no_password)
+run(users_authenticate_with_plain, users_authenticate_with_scram_while_they_have_a_password, passwords_survive_a_kill,
+    old_clients_send_bare_tokens, a_failure_is_delayed_and_closes_the_connection,
+    a_disabled_mechanism_gets_the_list_of_enabled_ones, nothing_else_is_served_before_authentication,
+    another_request_among_tokens_gets_its_own_error, an_unexpected_sasl_request_gets_an_error,
+    frames_are_limited_before_authentication, a_session_ends_unless_its_client_reauthenticates,
+    reauthentication_is_limited_to_once_a_second, reauthentication_needs_the_same_user_and_mechanism,
+    a_failure_is_logged_once_without_the_password)
 broker.stop()

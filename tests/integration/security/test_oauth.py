@@ -1,4 +1,4 @@
-"""Clients that log in with a bearer token: keys from a server of ours, which change, and go away."""
+"""OAUTHBEARER, with keys from the test's own JWKS server, which changes them and goes down."""
 import base64, http.server, json, pathlib, ssl, threading
 from messages import ask
 from penstock import *
@@ -56,46 +56,46 @@ def settings(url, jaas=MODULE, **more):
         ["%s=%s" % (key.replace("_", "."), value) for key, value in more.items()]
 
 
-def log_in(token, to=None):
-    """The session's lifetime, or None when the token is refused."""
+def connect_as(token, to=None):
+    """Returns the session's lifetime, or None if the token is refused."""
     client = Client((to or broker).port_of("CLIENTS"))
     assert ask(client, "SaslHandshake", 1, {"mechanism": "OAUTHBEARER"})["errorCode"] == 0
-    answer = ask(client, "SaslAuthenticate", 1, {"authBytes": b"n,,\1auth=Bearer " + token.encode() + b"\1\1"})
-    assert answer["errorCode"] == 0, answer
-    if answer["authBytes"] == b"":
+    response = ask(client, "SaslAuthenticate", 1, {"authBytes": b"n,,\1auth=Bearer " + token.encode() + b"\1\1"})
+    assert response["errorCode"] == 0, response
+    if response["authBytes"] == b"":
         assert ask(client, "Metadata", 9, {"topics": []})["clusterId"]
-        return answer["sessionLifetimeMs"]
-    assert answer["authBytes"] == b'{"status":"invalid_token"}'
-    answer = ask(client, "SaslAuthenticate", 1, {"authBytes": b"\1"})
-    assert (answer["errorCode"], answer["errorMessage"]) == (58, '{"status":"invalid_token"}')
+        return response["sessionLifetimeMs"]
+    assert response["authBytes"] == b'{"status":"invalid_token"}'
+    response = ask(client, "SaslAuthenticate", 1, {"authBytes": b"\1"})
+    assert (response["errorCode"], response["errorMessage"]) == (58, '{"status":"invalid_token"}')
     return None
 
 
-def signed_tokens_let_their_users_in():
-    lifetime = log_in(TOKENS["RS256"])
+def signed_tokens_authenticate_their_users():
+    lifetime = connect_as(TOKENS["RS256"])
     assert abs(lifetime - (4102444800000 - time.time() * 1000)) < 60000, lifetime
-    assert log_in(TOKENS["PS512"])
+    assert connect_as(TOKENS["PS512"])
     for why in ("signed by another key", "alg none", "expired", "HMAC with the public key as secret"):
-        assert log_in(TOKENS[why]) is None, why
+        assert connect_as(TOKENS[why]) is None, why
 
 
 def a_new_key_is_fetched_when_a_token_names_it():
-    assert log_in(TOKENS["ES256"]) is None
+    assert connect_as(TOKENS["ES256"]) is None
     wait_for(lambda: len(KeyServer.asked) == 2, "a second question for the keys")
-    assert log_in(TOKENS["ES256"]) is None
+    assert connect_as(TOKENS["ES256"]) is None
     KeyServer.keys = KEYS
-    assert log_in(TOKENS["ES384"]) is None, "another name is asked for again"
-    wait_for(lambda: log_in(TOKENS["ES384"]), "the new key")
-    assert log_in(TOKENS["ES256"])
+    assert connect_as(TOKENS["ES384"]) is None, "another name is asked for again"
+    wait_for(lambda: connect_as(TOKENS["ES384"]), "the new key")
+    assert connect_as(TOKENS["ES256"])
     assert len(KeyServer.asked) == 3, KeyServer.asked
 
 
 def keys_outlive_their_server():
     server.shutdown()
     server.server_close()
-    assert log_in(TOKENS["unknown kid"]) is None
+    assert connect_as(TOKENS["unknown kid"]) is None
     wait_for(lambda: "jwks.failed" in broker.text(), "a line about the failure")
-    assert log_in(TOKENS["RS256"])
+    assert connect_as(TOKENS["RS256"])
 
 
 def a_start_needs_keys():
@@ -140,23 +140,23 @@ def a_key_that_leaves_the_file_is_refused():
     path = pathlib.Path(TMP, "keys.json")
     path.write_text(json.dumps({"keys": KEYS[:1]}))
     reader = Broker("file", settings(path.as_uri())).start()
-    assert log_in(TOKENS["RS256"], reader) and not log_in(TOKENS["ES256"], reader)
+    assert connect_as(TOKENS["RS256"], reader) and not connect_as(TOKENS["ES256"], reader)
     path.write_text(json.dumps({"keys": [key for key in KEYS if key["kty"] == "EC"]}))
-    wait_for(lambda: log_in(TOKENS["ES256"], reader), "the new key")
-    assert not log_in(TOKENS["RS256"], reader)
+    wait_for(lambda: connect_as(TOKENS["ES256"], reader), "the new key")
+    assert not connect_as(TOKENS["RS256"], reader)
     path.unlink()
-    wait_for(lambda: not log_in(TOKENS["ES256"], reader), "a refusal without the file")
+    wait_for(lambda: not connect_as(TOKENS["ES256"], reader), "a refusal without the file")
     path.write_text(json.dumps({"keys": KEYS}))
-    wait_for(lambda: log_in(TOKENS["RS256"], reader), "the repaired file")
+    wait_for(lambda: connect_as(TOKENS["RS256"], reader), "the repaired file")
     reader.stop()
 
 
 def an_empty_set_behind_redirects_withdraws_every_key():
     url = "http://me:s3cret@127.0.0.1:%d/a/first" % other.server_port
     reader = Broker("empty", settings(url, sasl_oauthbearer_jwks_endpoint_refresh_ms=100)).start()
-    assert log_in(TOKENS["RS256"], reader)
+    assert connect_as(TOKENS["RS256"], reader)
     KeyServer.keys = []
-    wait_for(lambda: not log_in(TOKENS["RS256"], reader), "a refusal of the withdrawn key")
+    wait_for(lambda: not connect_as(TOKENS["RS256"], reader), "a refusal of the withdrawn key")
     reader.stop()
     assert "s3cret" not in reader.text()
 
@@ -190,14 +190,14 @@ def the_log_says_why_a_token_is_refused():
     path.write_text(json.dumps({"keys": [good.jwk, long.jwk, sealing.jwk]}))
     reader = Broker("reasons", settings(path.as_uri(), sasl_oauthbearer_expected_audience="kafka",
                                         sasl_oauthbearer_expected_issuer="us")).start()
-    assert log_in(good.token(), reader) and log_in(long.token(groups=["g%d" % i for i in range(5000)]), reader)
+    assert connect_as(good.token(), reader) and connect_as(long.token(groups=["g%d" % i for i in range(5000)]), reader)
     twice = b'{"sub":"alice","sub":"admin","iat":1,"exp":4102444800,"aud":"kafka","iss":"us"}'
     for token, reason in ((good.token(exp=2), "the token expired"), (good.token(aud=["web"]), "audience is web"),
                           (good.token(iss="them"), "issuer is them"), (sealing.token(), "(kid sealing) is not in the JWKS"),
                           (good.token(twice), "repeated"), (good.token(nbf=4102444000), "not valid yet"),
                           (good.token().rsplit(".", 1)[0] + ".AAAA", "signature is invalid"),
                           (encode({"a": [{}] * 20000}) + ".e30.AAAA", "malformed: it must be a JWT")):
-        assert log_in(token, reader) is None, reason
+        assert connect_as(token, reader) is None, reason
         wait_for(lambda reason=reason: reason in reader.text(), reason)
     reader.stop()
 
@@ -220,7 +220,7 @@ server = serve_keys()
 other = serve_keys()
 broker = Broker(settings=settings(url_of(server)))
 broker.start()
-run(signed_tokens_let_their_users_in, a_new_key_is_fetched_when_a_token_names_it, keys_outlive_their_server,
+run(signed_tokens_authenticate_their_users, a_new_key_is_fetched_when_a_token_names_it, keys_outlive_their_server,
     a_start_needs_keys, a_server_must_show_a_certificate_that_is_trusted, a_key_that_leaves_the_file_is_refused,
     an_empty_set_behind_redirects_withdraws_every_key, the_log_says_why_a_token_is_refused, refused_tokens_hold_no_memory)
 broker.stop()

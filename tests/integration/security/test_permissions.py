@@ -1,20 +1,20 @@
-"""Every API asks for what Apache Kafka asks for: tests/vectors/permissions.json.gz is the record."""
+"""Every API requires the same permissions as in Apache Kafka, as recorded in tests/vectors/permissions.json.gz."""
 import gzip, json, os, re
 from penstock import *
 import permissions
 from permissions import ROWS, cases, question
 from questions import API_KEYS, differences
 
-# Where Penstock answers otherwise on purpose.
-OTHERWISE = r"Metadata \d+, creation.*: all"  # the topic is there at once; Kafka makes it after the answer
+# Responses in which Penstock differs on purpose.
+OTHERWISE = r"Metadata \d+, creation.*: all"  # the topic exists at once; Kafka creates it after responding
 RECORD = os.path.join(ROOT, "tests/vectors/permissions.json.gz")
 
 
-def error_codes(answer):
-    if isinstance(answer, dict):
-        return [code for name, value in answer.items()
+def error_codes(response):
+    if isinstance(response, dict):
+        return [code for name, value in response.items()
                 for code in ([value] if name.endswith("rrorCode") else error_codes(value))]
-    return [code for part in answer for code in error_codes(part)] if isinstance(answer, list) else []
+    return [code for part in response for code in error_codes(part)] if isinstance(response, list) else []
 
 
 def every_api_is_in_the_table():
@@ -23,14 +23,14 @@ def every_api_is_in_the_table():
     assert not missing, "add a row to permissions.py for " + ", ".join(sorted(missing))
 
 
-def answers_are_those_of_apache_kafka():
-    lines = ["%s%s: Kafka %.200s, Penstock %.200s" % (title, *place) for title, answer in ours.items()
-             for place in differences(kafka.get(title, "was not asked"), answer) if not re.match(OTHERWISE, title)]
+def responses_match_apache_kafka():
+    lines = ["%s%s: Kafka %.200s, Penstock %.200s" % (title, *place) for title, response in ours.items()
+             for place in differences(kafka.get(title, "was not asked"), response) if not re.match(OTHERWISE, title)]
     assert not lines, "%d differences:\n%s" % (len(lines), "\n".join(lines[:80]))
 
 
-def the_table_names_what_is_needed_and_no_more():
-    """Else a request that fails for another reason would pass for one that was refused."""
+def the_table_names_exactly_the_required_permissions():
+    """Otherwise a request that fails for another reason would look like a denied one."""
     wrong = []
     for row in ROWS:
         for version in range(row.least, min(row.most, 30) + 1) if row.exact and row.rights else ():
@@ -38,7 +38,7 @@ def the_table_names_what_is_needed_and_no_more():
                      if question(row, version, case) in ours}
             if found:
                 allowed = found.pop("all")
-                wrong += [question(row, version, case) for case, answer in found.items() if answer == allowed]
+                wrong += [question(row, version, case) for case, response in found.items() if response == allowed]
                 if set(error_codes(allowed)) & set(permissions.REFUSALS):
                     wrong.append(question(row, version, "all"))
     assert not wrong, wrong
@@ -49,6 +49,6 @@ with gzip.open(RECORD) as f:
 broker = Broker(settings=permissions.SETTINGS).start()
 ours = permissions.answers([broker.port])
 run(every_api_is_in_the_table)
-run(answers_are_those_of_apache_kafka)
-run(the_table_names_what_is_needed_and_no_more)
+run(responses_match_apache_kafka)
+run(the_table_names_exactly_the_required_permissions)
 broker.stop()

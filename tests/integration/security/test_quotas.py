@@ -1,10 +1,10 @@
-"""Clients with quotas are slowed to them, others are not. Nothing here depends on how fast the machine is: what must
-hold is the bound on bytes for the time that did pass, and that an answer's throttle time is served."""
+"""Clients with quotas are throttled, and others are not. The tests do not depend on the machine's speed: they
+check the bound on bytes for the elapsed time, and that the broker enforces a response's throttle time."""
 from messages import ask
 from penstock import *
 
 RATE = 100000  # bytes a second
-SAVED = 11  # seconds' worth that a client who was quiet may use at once, and a bit
+SAVED = 11  # an idle client's burst in seconds of its rate, with a margin
 
 broker = Broker(settings=[
     "listeners=ADMIN://127.0.0.1:0,USERS://127.0.0.1:0", "inter.broker.listener.name=ADMIN",
@@ -17,7 +17,7 @@ assert admin.create_topic("t")[0] == 0
 
 
 class Named(Client):
-    """A client with an id of its own."""
+    """A client with its own client id."""
 
     def __init__(self, name):
         super().__init__(broker.port)
@@ -28,7 +28,7 @@ class Named(Client):
 
 
 def set_quota(key, value, **entity):
-    """set_quota("producer_byte_rate", 1000, client_id="a"); value None: take it back; name None: the default."""
+    """set_quota("producer_byte_rate", 1000, client_id="a"); a value of None removes it, and a name of None is the default."""
     parts = [{"entityType": kind.replace("_", "-"), "entityName": name} for kind, name in entity.items()]
     op = {"key": key, "value": value or 0, "remove": value is None}
     entry = ask(admin, "AlterClientQuotas", 1, {"entries": [{"entity": parts, "ops": [op]}], "validateOnly": 0})["entries"][0]
@@ -36,12 +36,12 @@ def set_quota(key, value, **entity):
 
 
 def produce(client, size, acks=1, version=9):
-    """The throttle time in ms."""
+    """Returns the throttle time in ms."""
     data = batch([b"x" * size])
-    answer = ask(client, "Produce", version, {"acks": acks, "timeoutMs": 30000, "topicData": [
+    response = ask(client, "Produce", version, {"acks": acks, "timeoutMs": 30000, "topicData": [
         {"name": "t", "partitionData": [{"index": 0, "records": data}]}]})
-    assert answer["responses"][0]["partitionResponses"][0]["errorCode"] == 0, answer
-    return answer["throttleTimeMs"]
+    assert response["responses"][0]["partitionResponses"][0]["errorCode"] == 0, response
+    return response["throttleTimeMs"]
 
 
 def producers_are_slowed_to_their_rate():
@@ -52,7 +52,7 @@ def producers_are_slowed_to_their_rate():
         sent += 50000
         told += produce(slow, 50000)
         assert produce(free, 50000) == 0
-    slow.produce("t", batch([b"x"]))  # version 3 serves the last wait, too
+    slow.produce("t", batch([b"x"]))  # with version 3 this waits out the last throttle time
     passed = time.monotonic() - begun
     assert passed >= told / 1000, (passed, told)
     assert sent <= RATE * (passed + SAVED), (sent, passed)
@@ -63,7 +63,7 @@ def connect_user():
     return Client(int(line.split("address=")[1].split()[0].rsplit(":", 1)[1]))
 
 
-def log_in(user, password):
+def connect_as(user, password):
     client = connect_user()
     assert ask(client, "SaslHandshake", 1, {"mechanism": "PLAIN"})["errorCode"] == 0
     token = ("\0%s\0%s" % (user, password)).encode()
@@ -73,29 +73,29 @@ def log_in(user, password):
 
 def users_are_slowed_on_all_their_connections():
     set_quota("producer_byte_rate", RATE, user="alice")
-    assert produce(log_in("alice", "a"), RATE * 9) == 0
-    assert produce(log_in("alice", "a"), RATE * 9) > 1000
-    assert produce(log_in("bob", "b"), RATE * 9) == 0
+    assert produce(connect_as("alice", "a"), RATE * 9) == 0
+    assert produce(connect_as("alice", "a"), RATE * 9) > 1000
+    assert produce(connect_as("bob", "b"), RATE * 9) == 0
 
 
-def strangers_use_up_nobodys_quota():
+def unauthenticated_clients_use_no_users_quota():
     set_quota("request_percentage", 0.0001, user="ANONYMOUS")
     client = connect_user()
     assert [ask(client, "ApiVersions", 3, {})["throttleTimeMs"] for _ in range(5)] == [0] * 5
     set_quota("request_percentage", None, user="ANONYMOUS")
 
 
-def what_needs_no_answer_counts():
+def requests_without_a_response_count():
     set_quota("producer_byte_rate", 10000, client_id="silent")
     silent = Named("silent")
     begun = time.monotonic()
     silent.send(0, 3, silent.produce_body("t", batch([b"x" * 105000]), acks=0))  # half a second too much
-    produce(silent, 1)  # may have come together with the first
+    produce(silent, 1)  # may have arrived together with the first
     produce(silent, 1)
     assert time.monotonic() - begun >= 0.4
 
 
-def changed_quotas_hold_at_once():
+def changed_quotas_apply_at_once():
     client = Named("changing")
     set_quota("producer_byte_rate", 10000000, client_id="changing")
     assert produce(client, 500000) == 0
@@ -121,36 +121,36 @@ def consumers_are_slowed_and_miss_nothing():
     assert len(Named("free").read_all("read")) == len(values)
     begun, got, session, throttled = time.monotonic(), [], (0, 0), False
     while len(got) < len(values):
-        answer = fetch(reader, len(got), session, 50000)
-        assert answer["errorCode"] == 0, answer
-        if answer["throttleTimeMs"] > 0:
-            assert answer["responses"] == [] and answer["sessionId"] == session[0] > 0, answer
+        response = fetch(reader, len(got), session, 50000)
+        assert response["errorCode"] == 0, response
+        if response["throttleTimeMs"] > 0:
+            assert response["responses"] == [] and response["sessionId"] == session[0] > 0, response
             assert len(got) * 20000 <= RATE * (time.monotonic() - begun + SAVED)
             throttled = True
             set_quota("consumer_byte_rate", RATE * 1000, client_id="reader")
-        for topic in answer["responses"]:
+        for topic in response["responses"]:
             got += [value for _, _, value in parse_batches(topic["partitions"][0]["records"] or b"")]
-        session = (answer["sessionId"], session[1] + 1)
+        session = (response["sessionId"], session[1] + 1)
     assert got == values
     assert throttled
 
 
 def a_batch_larger_than_the_quota_still_arrives():
     set_quota("consumer_byte_rate", 1500, client_id="small")
-    answer = fetch(Named("small"), 0)
-    assert answer["throttleTimeMs"] == 0 and answer["responses"], answer
+    response = fetch(Named("small"), 0)
+    assert response["throttleTimeMs"] == 0 and response["responses"], response
     assert fetch(Named("small"), 0)["throttleTimeMs"] > 0
 
 
 def create(client, name, partitions, version=7, validate_only=0):
-    answer = ask(client, "CreateTopics", version, {"timeoutMs": 30000, "validateOnly": validate_only, "topics": [
+    response = ask(client, "CreateTopics", version, {"timeoutMs": 30000, "validateOnly": validate_only, "topics": [
         {"name": name, "numPartitions": partitions, "replicationFactor": 1}]})
-    return answer["topics"][0]["errorCode"], answer["throttleTimeMs"]
+    return response["topics"][0]["errorCode"], response["throttleTimeMs"]
 
 
-def administrators_are_refused_where_they_know_the_error():
+def admin_clients_get_the_throttling_error_if_they_support_it():
     set_quota("controller_mutation_rate", 10, client_id="admin")
-    assert create(Named("admin"), "new", 1000, validate_only=1) == (0, 0)  # 110 were saved up
+    assert create(Named("admin"), "new", 1000, validate_only=1) == (0, 0)  # the burst is 110
     error, throttle = create(Named("admin"), "new", 1)
     assert error == 89 and throttle > 10000, (error, throttle)
     error, throttle = create(Named("admin"), "new", 1, version=5)
@@ -164,7 +164,7 @@ def administrators_are_refused_where_they_know_the_error():
     assert create(Named("other"), "new", 50) == (0, 0)
 
 
-def the_time_of_threads_is_limited():
+def request_time_is_limited():
     set_quota("request_percentage", 0.0001, client_id="busy")
     throttles = [ask(Named("busy"), "Metadata", 12, {"topics": None})["throttleTimeMs"] for _ in range(3)]
     assert 0 < max(throttles) <= 1000, throttles
@@ -188,7 +188,7 @@ def an_address_that_connects_too_often_is_not_served():
     while is_served():
         served += 1
         assert served < 100
-    assert served >= 10  # what was saved up
+    assert served >= 10  # the burst
     set_quota("connection_creation_rate", None, ip="127.0.0.1")
     assert is_served()
 
@@ -206,9 +206,9 @@ def quotas_survive_a_crash_and_muted_clients_are_not_dead():
     assert time.monotonic() - begun >= throttle / 1000
 
 
-run(producers_are_slowed_to_their_rate, users_are_slowed_on_all_their_connections, strangers_use_up_nobodys_quota,
-    what_needs_no_answer_counts, changed_quotas_hold_at_once, consumers_are_slowed_and_miss_nothing,
-    a_batch_larger_than_the_quota_still_arrives, administrators_are_refused_where_they_know_the_error,
-    the_time_of_threads_is_limited, an_address_that_connects_too_often_is_not_served,
+run(producers_are_slowed_to_their_rate, users_are_slowed_on_all_their_connections, unauthenticated_clients_use_no_users_quota,
+    requests_without_a_response_count, changed_quotas_apply_at_once, consumers_are_slowed_and_miss_nothing,
+    a_batch_larger_than_the_quota_still_arrives, admin_clients_get_the_throttling_error_if_they_support_it,
+    request_time_is_limited, an_address_that_connects_too_often_is_not_served,
     quotas_survive_a_crash_and_muted_clients_are_not_dead)
 broker.stop()

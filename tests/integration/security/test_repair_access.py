@@ -1,4 +1,4 @@
-"""A fetch for a repair (replica id -2) needs CLUSTER_ACTION or READ: the replica id alone opens nothing."""
+"""A fetch for a repair (replica id -2) needs CLUSTER_ACTION or READ: the replica id by itself grants no access."""
 from messages import ask
 from penstock import Broker, Client, batch, run
 from permissions import ADMINISTRATOR, CALLER, SETTINGS, creation

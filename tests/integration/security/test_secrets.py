@@ -1,4 +1,4 @@
-"""Passwords in the options are shown to nobody: not to clients, not in the log, not in messages."""
+"""Passwords in the options never appear in responses, the log or error messages."""
 from messages import ask
 from penstock import *
 
@@ -27,7 +27,7 @@ listener.name.plaintext.plain.sasl.jaas.config=PlainLoginModule required user_a=
 """ % (TMP, TMP, TMP))
 
 
-def clients_and_the_log_see_none():
+def neither_clients_nor_the_log_see_secrets():
     path = secured_file()
     broker = Broker("secured", environment={"PENSTOCK_OUTSIDE": "hush-outside"})
     command = broker.command
@@ -47,7 +47,7 @@ def clients_and_the_log_see_none():
             entry = configs[key]
             assert (entry["value"], entry["isSensitive"], entry["configType"], entry["configSource"]) == (None, True, 9, 4), entry
             assert [(s["source"], s["value"]) for s in entry["synonyms"]][0] == (4, None), entry
-        entry = configs["sasl.oauthbearer.jwks.endpoint.url"]  # a text of one's own choice that is kept elsewhere
+        entry = configs["sasl.oauthbearer.jwks.endpoint.url"]  # a free-form string from a config provider
         assert (entry["value"], entry["isSensitive"]) == (None, True), entry
         entry = configs["ssl.truststore.location"]
         assert (entry["value"], entry["isSensitive"]) == ("/open/to/all", False), entry
@@ -83,7 +83,7 @@ def checked(*arguments):
     return subprocess.run([DAEMON, "--check-config", *arguments], capture_output=True, text=True, timeout=60)
 
 
-def a_reference_that_leads_nowhere_stops_the_start():
+def an_unresolved_reference_prevents_startup():
     secured_file()
     for text, said in (("${file:%s/vault:none}" % TMP, "the file has no such key"),
                        ("${file:/none:key}", "the file does not exist"), ("${env:PENSTOCK_NONE}", "no such variable")):
@@ -104,5 +104,5 @@ def a_secret_on_the_command_line_is_warned_of():
         assert checked("--set", setting).stderr == "", setting
 
 
-run(clients_and_the_log_see_none, a_refused_setting_does_not_quote_what_a_provider_resolved,
-    a_reference_that_leads_nowhere_stops_the_start, a_secret_on_the_command_line_is_warned_of)
+run(neither_clients_nor_the_log_see_secrets, a_refused_setting_does_not_quote_what_a_provider_resolved,
+    an_unresolved_reference_prevents_startup, a_secret_on_the_command_line_is_warned_of)

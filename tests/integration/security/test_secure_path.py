@@ -5,7 +5,7 @@ The Java step runs where kafka-console-consumer.sh is on PATH."""
 import base64, os, re, shlex, shutil, signal, socket, ssl, stat, subprocess, tempfile, urllib.error, urllib.request
 from penstock import BUILD, Broker, run, wait_for
 
-os.environ["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":detect_leaks=0"  # OpenSSL's, on a handshake's thread
+os.environ["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":detect_leaks=0"  # OpenSSL leaks on a handshake's thread
 IS_ROOT = os.geteuid() == 0
 SERVICE = (61001, 61001) if IS_ROOT else (os.geteuid(), os.getegid())
 OPERATOR = (61002, 61002) if IS_ROOT else SERVICE
@@ -53,7 +53,7 @@ def block(containing):
 
 
 class Service(Broker):
-    """What the installed unit file does."""
+    """Runs the broker as the installed unit file does."""
 
     def command(self, port=0):
         unit = read(ROOT + "/usr/lib/systemd/system/penstock.service")

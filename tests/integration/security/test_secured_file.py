@@ -1,4 +1,4 @@
-"""The secured server.properties of an Apache Kafka node, as it is: who gets in, who may do what, what may be altered."""
+"""An unchanged, secured server.properties from Apache Kafka: authentication, authorization and dynamic settings."""
 import ssl
 from messages import ask
 from penstock import *
@@ -69,7 +69,7 @@ def command(user, password, *words):
 
 
 class Encrypted(Client):
-    """At BROKERS, with a certificate."""
+    """A client of the BROKERS listener, with a certificate."""
 
     def __init__(self, certificate="client"):
         super().__init__(broker.port_of("BROKERS"), 60)
@@ -82,12 +82,12 @@ class Encrypted(Client):
         return self.socket.getpeercert()["serialNumber"]
 
 
-def one_line_says_what_is_left_out():
+def only_the_controller_listener_causes_a_warning():
     said = [line for line in broker.text().splitlines() if line.startswith(("warning", "error"))]
     assert said == ["warning: listeners: CONTROLLER is ignored: penstockd opens no controller listener"], said
 
 
-def who_logs_in_may_do_what_the_file_says():
+def authenticated_users_get_the_configured_permissions():
     code, said = command("admin", "admin-secret", "topics", "create", "orders")
     assert code == 0, said
     code, said = command("alice", "alice-secret", "topics", "create", "more")
@@ -134,11 +134,11 @@ def alter(client, name, value):
     return result["errorCode"], result["errorMessage"] or ""
 
 
-def who_may_not_alter_hears_of_wrong_values_first():
+def invalid_values_are_reported_before_missing_permissions():
     client = Encrypted("bob")
     assert alter(client, "log.retention.ms", "0")[0] == 42
     assert alter(client, "log.retention.ms", "1000") == (31, "Cluster authorization failed.")
-    assert alter(client, KEYSTORE, "/none.pem")[0] == 31  # and nothing of files
+    assert alter(client, KEYSTORE, "/none.pem")[0] == 31  # the response reveals nothing about files
     client.close()
 
 
@@ -152,10 +152,11 @@ def a_certificate_is_changed_while_it_runs():
     make_certificates("--replace", "--broker", "broker")
     broker.process.send_signal(signal.SIGHUP)
     wait_for(lambda: Encrypted().serial() != first, "the new certificate")
-    client.api_versions()  # who is there stays
+    client.api_versions()  # open connections stay
     client.close()
 
 
-run(one_line_says_what_is_left_out, who_logs_in_may_do_what_the_file_says, settings_are_shown_as_kafka_shows_them,
-    who_may_not_alter_hears_of_wrong_values_first, a_certificate_is_changed_while_it_runs)
+run(only_the_controller_listener_causes_a_warning, authenticated_users_get_the_configured_permissions,
+    settings_are_shown_as_kafka_shows_them, invalid_values_are_reported_before_missing_permissions,
+    a_certificate_is_changed_while_it_runs)
 broker.stop()

@@ -1,4 +1,4 @@
-"""Encrypted connections as the daemon serves them: every byte, and every peer that does not do its part."""
+"""The daemon's TLS connections: data arrives intact, and misbehaving peers do no harm."""
 import resource, select, ssl
 from concurrent.futures import ThreadPoolExecutor
 from penstock import *
@@ -10,7 +10,7 @@ for folder in (CERTS, FOREIGN):
 
 
 def make_expired():
-    """A client's certificate that ended yesterday."""
+    """Makes a client certificate that expired yesterday."""
     key, path = os.path.join(CERTS, "old-key.pem"), os.path.join(CERTS, "old.pem")
     request = subprocess.run(["openssl", "req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
                               "-keyout", key, "-subj", "/CN=old"], check=True, capture_output=True)
@@ -59,7 +59,7 @@ class Encrypted(Client):
 
 
 def is_refused(to, context):
-    """With TLS 1.3 a client hears only later that its certificate was refused."""
+    """With TLS 1.3 a client learns only after the handshake that its certificate was refused."""
     try:
         Encrypted(to, context).api_versions()
         return False
@@ -110,15 +110,15 @@ def a_request_may_come_with_the_end_of_the_handshake():
     assert struct.unpack(">ii", inside.read(8))[1] == client.correlation
 
 
-def small_batches_land_in_the_mapped_tail():
+def small_batches_are_written_to_the_mapped_tail():
     client = Encrypted()
     assert client.create_topic("busy")[0] == 0
     values = [b"%d " % i * (i % 50) for i in range(5000)]
     with ThreadPoolExecutor(1) as pool:
-        answers = pool.submit(lambda: [client.read_produce(client.receive()[1]) for _ in values])
+        responses = pool.submit(lambda: [client.read_produce(client.receive()[1]) for _ in values])
         for i in range(0, len(values), 100):
             client.send_raw(b"".join(client.frame(0, 3, client.produce_body("busy", batch([v]))) for v in values[i:i + 100]))
-        assert answers.result() == [(0, i) for i in range(len(values))]
+        assert responses.result() == [(0, i) for i in range(len(values))]
     assert broker.client().read_all("busy") == values
 
 
@@ -129,7 +129,7 @@ def is_waiting_for_the_reader(client):
         return any([row[1][-5:], row[2][-5:]] == ends and row[5].startswith("04:") for row in map(str.split, table))
 
 
-def a_slow_reader_gets_a_large_answer():
+def a_slow_reader_gets_a_large_response():
     assert broker.client().create_topic("large")[0] == 0
     data = [os.urandom(900000) for _ in range(6)]
     fast = Encrypted()
@@ -160,7 +160,7 @@ def protocols_that_meet_the_wrong_port_are_told_apart():
         wait_for(lambda: "the peer starts TLS" in broker.text(), "a line about TLS")
 
 
-def half_open_handshakes_hold_up_nobody():
+def half_open_handshakes_do_not_block_other_clients():
     client = Encrypted()
     before = broker.rss_kb()
     incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
@@ -171,7 +171,7 @@ def half_open_handshakes_hold_up_nobody():
     silent, cut, idle = ([socket.create_connection(("127.0.0.1", port)) for _ in range(HOSTILE)] for _ in range(3))
     for peer in cut:
         peer.sendall(hello[:100])
-    for peer in idle:  # it gets the broker's part and says nothing more
+    for peer in idle:  # each receives the broker's handshake messages and then stays silent
         peer.sendall(hello)
     assert client.api_versions() and Encrypted().api_versions()
     if not is_sanitized():
@@ -195,7 +195,7 @@ def certificates_of_clients_are_checked():
     assert len(lines) == 3, lines  # one for each cause
 
 
-def strangers_send_small_frames():
+def frames_are_limited_before_authentication():
     stranger = Encrypted(broker.port_of("LOGIN"))
     started = time.monotonic()
     stranger.send_raw(struct.pack(">i", 600000))
@@ -203,7 +203,7 @@ def strangers_send_small_frames():
     assert time.monotonic() - started > 0.19
 
 
-def a_stop_waits_for_nobody():
+def shutdown_does_not_wait_for_clients():
     peers = [socket.create_connection(("127.0.0.1", port)) for _ in range(20)]
     client = Encrypted()
     assert client.api_versions()
@@ -211,6 +211,7 @@ def a_stop_waits_for_nobody():
     assert all(hangs_up(peer) for peer in peers)
 
 
-run(all_bytes_arrive, a_request_may_come_with_the_end_of_the_handshake, small_batches_land_in_the_mapped_tail,
-    a_slow_reader_gets_a_large_answer, protocols_that_meet_the_wrong_port_are_told_apart, half_open_handshakes_hold_up_nobody,
-    certificates_of_clients_are_checked, strangers_send_small_frames, a_stop_waits_for_nobody)
+run(all_bytes_arrive, a_request_may_come_with_the_end_of_the_handshake, small_batches_are_written_to_the_mapped_tail,
+    a_slow_reader_gets_a_large_response, protocols_that_meet_the_wrong_port_are_told_apart,
+    half_open_handshakes_do_not_block_other_clients, certificates_of_clients_are_checked,
+    frames_are_limited_before_authentication, shutdown_does_not_wait_for_clients)

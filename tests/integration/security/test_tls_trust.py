@@ -1,4 +1,4 @@
-"""The daemon trusts what its files say, for as long as they say it: renewals, CRLs, several keys, reloads."""
+"""The daemon follows its TLS files: reloaded certificates and trust stores, CRLs, and stores with several keys."""
 import pathlib, re, ssl, urllib.request
 from penstock import *
 
@@ -37,7 +37,7 @@ def make_crl(issuer, *revoked, expired=False):
 
 
 def connect(broker, identity=None, host=None, ciphers=None):
-    """The certificate that the broker shows, in DER; None: the broker refuses the client."""
+    """Returns the broker's certificate in DER, or None if the broker refuses the client."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     if identity:
@@ -73,7 +73,7 @@ def check_config(*settings):
 
 
 def separate_pem_files_are_watched():
-    """The broker is alone, so its trust store need not know its own CA."""
+    """The broker is standalone, so its trust store need not know its own CA."""
     publish("tls.key", "server.key")
     publish("tls.crt", "server.crt")
     publish("trusted.crt", "clients.crt", "middle.crt")
@@ -194,7 +194,7 @@ def a_client_picks_the_key_that_the_broker_trusts():
     broker.stop()
 
 
-def the_check_refuses_what_cannot_work():
+def the_check_refuses_unusable_stores():
     certify("expired", "ca", days=-1)
     assert check_config(store("keystore", "server.pem")).returncode == 0
     for settings, complaint in (([store("keystore", "expired.pem")], "has expired: renew it"),
@@ -203,7 +203,7 @@ def the_check_refuses_what_cannot_work():
         assert result.returncode == 2 and complaint in result.stderr and "valid" not in result.stdout, result
 
 
-def a_reload_names_what_needs_a_restart():
+def a_reload_names_the_settings_that_need_a_restart():
     path = HERE / "server.properties"
     jaas = "listener.name.plaintext.plain.sasl.jaas.config"
     module = jaas + '=org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="%s";\n'
@@ -272,7 +272,6 @@ certify("middle", "clients", extension="basicConstraints=critical,CA:true")
 for who, signer in (("server", "ca"), ("alice", "clients"), ("bob", "clients"), ("carol", "middle")):
     certify(who, signer)
 run(separate_pem_files_are_watched, revoked_clients_are_refused, the_client_refuses_a_revoked_broker,
-    metrics_tell_when_certificates_expire, the_key_fits_the_name_and_the_algorithm,
-    a_client_picks_the_key_that_the_broker_trusts, the_check_refuses_what_cannot_work, a_reload_names_what_needs_a_restart,
-    a_refused_key_does_not_hold_back_the_trust_store_or_the_crls,
-    a_certificate_listener_does_not_take_over_http_authentication)
+    metrics_tell_when_certificates_expire, the_key_fits_the_name_and_the_algorithm, a_client_picks_the_key_that_the_broker_trusts,
+    the_check_refuses_unusable_stores, a_reload_names_the_settings_that_need_a_restart,
+    a_refused_key_does_not_hold_back_the_trust_store_or_the_crls, a_certificate_listener_does_not_take_over_http_authentication)

@@ -1,4 +1,4 @@
-/* Values that are kept elsewhere: what references stand for, and that nobody is told. */
+/* Config provider references: how they resolve, and that their values are never shown. */
 #include "broker/options/listener_options.h"
 #include "broker/options/options.h"
 
@@ -13,8 +13,8 @@
 
 struct fixture {
     char folder[64];
-    char secrets[128]; /* a properties file in it */
-    char file[128];    /* the daemon's */
+    char secrets[128]; /* a properties file in the folder */
+    char file[128];    /* the daemon's configuration file */
     struct broker_options options;
     struct buf messages;
 };
@@ -54,7 +54,7 @@ static int teardown(void **state)
     return rmdir(fixture->folder);
 }
 
-/* Loads a file of these lines, in which FOLDER stands for the folder.  Returns what was said. */
+/* Loads a file with these lines, in which FOLDER stands for the test's folder. Returns the messages. */
 static const char *load(struct fixture *fixture, const char *lines, enum pst_status expected)
 {
     struct buf text;
@@ -78,7 +78,7 @@ static const char *load(struct fixture *fixture, const char *lines, enum pst_sta
     return (const char *)fixture->messages.at;
 }
 
-static void a_reference_stands_for_what_is_kept_elsewhere(void **state)
+static void references_are_resolved(void **state)
 {
     struct fixture *fixture = *state;
     const struct broker_options *options = &fixture->options;
@@ -100,7 +100,7 @@ static void a_reference_stands_for_what_is_kept_elsewhere(void **state)
                         "user_a=\"x\" user_b=\"xfrom outside\";");
 }
 
-static void what_cannot_be_resolved_is_refused_without_its_value(void **state)
+static void an_unresolved_reference_is_refused_without_its_value(void **state)
 {
     static const struct {
         const char *line, *said;
@@ -128,7 +128,7 @@ static void providers_are_those_of_the_file(void **state)
     struct fixture *fixture = *state;
     const struct broker_options *options = &fixture->options;
 
-    /* wherever the lines stand; other text with braces stays as it is */
+    /* the order of lines does not matter, and other text in braces is left alone */
     load(fixture,
          "ssl.keystore.password=${vault:FOLDER/secrets:password}${file:x:y}\n"
          "config.providers=vault\nconfig.providers.vault.class=" FILE_PROVIDER "\n",
@@ -160,7 +160,7 @@ static void providers_are_those_of_the_file(void **state)
                "allowlist.pattern does not allow it"));
 }
 
-static void a_text_from_elsewhere_is_hidden_until_it_is_given_openly(void **state)
+static void a_resolved_string_is_hidden_until_it_is_set_literally(void **state)
 {
     struct fixture *fixture = *state;
     struct broker_options *options = &fixture->options;
@@ -184,10 +184,10 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(a_reference_stands_for_what_is_kept_elsewhere),
-        TEST(what_cannot_be_resolved_is_refused_without_its_value),
+        TEST(references_are_resolved),
+        TEST(an_unresolved_reference_is_refused_without_its_value),
         TEST(providers_are_those_of_the_file),
-        TEST(a_text_from_elsewhere_is_hidden_until_it_is_given_openly),
+        TEST(a_resolved_string_is_hidden_until_it_is_set_literally),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

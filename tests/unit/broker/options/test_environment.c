@@ -1,4 +1,4 @@
-/* Options as Kafka's container images take them, from the environment. */
+/* Options from environment variables, as Kafka's container images read them. */
 #include "broker/options/environment.h"
 
 #include <setjmp.h>
@@ -44,7 +44,7 @@ static enum pst_status read_all(struct fixture *fixture, char *const *variables)
     return status;
 }
 
-/* What was said, until the next call. */
+/* Returns the messages, which are valid until the next call. */
 static const char *read_one(struct fixture *fixture, const char *variable, enum pst_status expected)
 {
     char *const variables[] = {(char *)variable, NULL};
@@ -63,9 +63,10 @@ static void a_name_becomes_a_key_by_kafkas_rule(void **state)
     assert_int_equal(fixture->options.log_retention_ms, 1234);
     assert_string_equal(read_one(fixture, "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://a:1", PST_OK), "");
     assert_string_equal(fixture->options.advertised_listeners, "PLAINTEXT://a:1");
-    assert_string_equal(read_one(fixture, "KAFKA_CFG_LISTENERS=SASL_SSL://:1", PST_OK), ""); /* Bitnami's */
+    /* Bitnami's prefix */
+    assert_string_equal(read_one(fixture, "KAFKA_CFG_LISTENERS=SASL_SSL://:1", PST_OK), "");
     assert_string_equal(fixture->options.listeners, "SASL_SSL://:1");
-    /* no option has one of these, so the warning tells what was read */
+    /* no option has these characters, so the warning shows the key that was derived */
     assert_non_null(strstr(read_one(fixture, "KAFKA_A__B_C___D____E=1", PST_OK), "a_b.c-d-.e"));
 }
 
@@ -87,7 +88,7 @@ static void single_underscores_find_the_listener_and_the_mechanism(void **state)
         assert_non_null(options_find_listener_setting(&fixture->options, str_of(keys[i])));
 }
 
-static void variables_of_others_are_left_alone(void **state)
+static void unrelated_variables_are_ignored(void **state)
 {
     static const char *const names[] = {
         "HOME=/",
@@ -123,7 +124,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_name_becomes_a_key_by_kafkas_rule),
         TEST(single_underscores_find_the_listener_and_the_mechanism),
-        TEST(variables_of_others_are_left_alone),
+        TEST(unrelated_variables_are_ignored),
         TEST(every_bad_value_is_named_by_its_variable),
     };
 

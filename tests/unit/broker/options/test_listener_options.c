@@ -1,4 +1,4 @@
-/* Settings that listeners have of their own, and which one counts. */
+/* Per-listener settings and their precedence. */
 #include "broker/options/listener_options.h"
 
 #include <setjmp.h>
@@ -31,7 +31,7 @@ static int teardown(void **state)
     return 0;
 }
 
-/* Sets it; returns what was said, until the next call. */
+/* Sets an option. Returns the messages, which are valid until the next call. */
 static const char *set(struct fixture *fixture, const char *key, const char *value, enum pst_status expected)
 {
     buf_reset(&fixture->messages);
@@ -40,7 +40,7 @@ static const char *set(struct fixture *fixture, const char *key, const char *val
     return (const char *)fixture->messages.at;
 }
 
-static void what_names_the_listener_counts_above_what_is_for_all(void **state)
+static void a_listener_setting_overrides_the_general_one(void **state)
 {
     struct fixture *fixture = *state;
     const struct broker_options *options = &fixture->options;
@@ -54,7 +54,7 @@ static void what_names_the_listener_counts_above_what_is_for_all(void **state)
     assert_string_equal(listener_option(options, "INSIDE", NULL, "ssl.keystore.location"), "");
 }
 
-static void what_names_the_mechanism_counts_above_both(void **state)
+static void a_mechanism_setting_overrides_both(void **state)
 {
     struct fixture *fixture = *state;
     const struct broker_options *options = &fixture->options;
@@ -67,11 +67,12 @@ static void what_names_the_mechanism_counts_above_both(void **state)
     assert_int_equal(listener_number(options, "A", "PLAIN", "connections.max.reauth.ms"), 3);
     assert_int_equal(listener_number(options, "A", "SCRAM-SHA-256", "connections.max.reauth.ms"), 2);
     assert_int_equal(listener_number(options, "A", NULL, "connections.max.reauth.ms"), 2);
-    set(fixture, "listener.name.a.plain.ssl.allow.dn.changes", "true", PST_OK); /* not for mechanisms */
+    /* not a per-mechanism setting */
+    set(fixture, "listener.name.a.plain.ssl.allow.dn.changes", "true", PST_OK);
     assert_int_equal(listener_number(options, "A", "PLAIN", "ssl.allow.dn.changes"), 0);
 }
 
-static void jaas_settings_count_for_a_mechanism_only(void **state)
+static void jaas_settings_need_a_mechanism_prefix(void **state)
 {
     struct fixture *fixture = *state;
     const struct broker_options *options = &fixture->options;
@@ -84,7 +85,7 @@ static void jaas_settings_count_for_a_mechanism_only(void **state)
     assert_string_equal(listener_option(options, "A", NULL, "sasl.jaas.config"), "");
 }
 
-static void they_are_checked_like_those_for_all(void **state)
+static void listener_settings_are_validated(void **state)
 {
     struct fixture *fixture = *state;
 
@@ -98,7 +99,7 @@ static void they_are_checked_like_those_for_all(void **state)
                            "num.partitions cannot be set per listener"));
 }
 
-static void a_copy_has_its_own(void **state)
+static void a_copy_has_its_own_listener_settings(void **state)
 {
     struct fixture *fixture = *state;
     struct broker_options copy;
@@ -117,11 +118,9 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(what_names_the_listener_counts_above_what_is_for_all),
-        TEST(what_names_the_mechanism_counts_above_both),
-        TEST(jaas_settings_count_for_a_mechanism_only),
-        TEST(they_are_checked_like_those_for_all),
-        TEST(a_copy_has_its_own),
+        TEST(a_listener_setting_overrides_the_general_one), TEST(a_mechanism_setting_overrides_both),
+        TEST(jaas_settings_need_a_mechanism_prefix),        TEST(listener_settings_are_validated),
+        TEST(a_copy_has_its_own_listener_settings),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

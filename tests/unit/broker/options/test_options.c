@@ -1,4 +1,4 @@
-/* What a setting may be, and how it is kept. */
+/* Validation and storage of option values. */
 #include "broker/options/options.h"
 
 #include <setjmp.h>
@@ -33,7 +33,7 @@ static int teardown(void **state)
     return 0;
 }
 
-/* Sets it; returns what was said, until the next call. */
+/* Sets an option. Returns the messages, which are valid until the next call. */
 static const char *set(struct fixture *fixture, const char *key, const char *value, enum pst_status expected)
 {
     buf_reset(&fixture->messages);
@@ -53,7 +53,7 @@ static void assert_value(struct fixture *fixture, const char *key, const char *e
     buf_free(&value);
 }
 
-static void a_value_without_meaning_is_refused_with_what_was_expected(void **state)
+static void an_invalid_value_is_refused_with_the_expected_form(void **state)
 {
     static const struct {
         const char *key, *value, *expected;
@@ -133,7 +133,7 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(a_value_without_meaning_is_refused_with_what_was_expected),
+        TEST(an_invalid_value_is_refused_with_the_expected_form),
         TEST(a_value_is_kept_as_kafka_reads_it),
         TEST(every_default_may_be_given),
     };

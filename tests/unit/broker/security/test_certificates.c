@@ -1,4 +1,4 @@
-/* Stores that change while the daemon runs. */
+/* Reloading key stores and trust stores while the daemon runs. */
 #include "broker/security/certificates.h"
 #include "tests/support/manual_clock.h"
 
@@ -40,7 +40,7 @@ static void set_option(struct broker_options *options, const char *key, const ch
     buf_free(&messages);
 }
 
-/* A key store in PEM form, of the fixture's CA. */
+/* Writes a PEM key store with a certificate from the fixture's CA. */
 static const char *put_store(const struct fixture *f, const char *file, const char *name, const char *hosts)
 {
     struct certificate_spec spec = {.signer = &f->ca, .name = name, .hosts = hosts};
@@ -96,7 +96,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* The serial number of the certificate that a new client is shown. */
+/* Returns the serial number of the certificate that a new client gets. */
 static long serial_of(struct fixture *f, unsigned listener)
 {
     struct tls_context *context = certificates_context(f->certificates, listener);
@@ -129,7 +129,7 @@ static void expect_consent(struct fixture *f, const struct broker_options *next)
     buf_free(&reason);
 }
 
-/* ---- */
+/* ---- tests ---- */
 
 static void only_encrypted_listeners_have_contexts(void **state)
 {
@@ -151,7 +151,7 @@ static void certificates_name_users_by_the_rules(void **state)
     buf_free(&user);
 }
 
-static void what_is_wrong_at_the_start_is_said(void **state)
+static void startup_errors_name_the_setting(void **state)
 {
     static const struct {
         const char *key, *value, *complaint;
@@ -184,7 +184,7 @@ static void what_is_wrong_at_the_start_is_said(void **state)
     }
 }
 
-static void a_new_file_is_taken_where_its_names_are_the_same(void **state)
+static void a_new_certificate_needs_the_same_names(void **state)
 {
     struct fixture *f = *state;
     long first = serial_of(f, SECURE), second, third;
@@ -215,7 +215,7 @@ static void a_new_file_is_taken_where_its_names_are_the_same(void **state)
     assert_true(serial_of(f, SECURE) != third);
 }
 
-static void another_store_is_taken_for_its_listener_alone(void **state)
+static void a_listeners_new_store_affects_only_that_listener(void **state)
 {
     struct fixture *f = *state;
     long before = serial_of(f, SECURE);
@@ -261,7 +261,7 @@ static void a_changed_file_is_noticed(void **state)
     workers_drain(workers);
     assert_int_equal(serial_of(f, SECURE), before);
     put_store(f, "common.pem", "broker", "DNS:a,DNS:b");
-    certificates_watch(f->certificates, workers, &clock.clock); /* too early to look */
+    certificates_watch(f->certificates, workers, &clock.clock); /* too early for the next poll */
     workers_drain(workers);
     assert_int_equal(serial_of(f, SECURE), before);
     manual_clock_advance_ms(&clock, 10000);
@@ -322,9 +322,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(only_encrypted_listeners_have_contexts, set_up, tear_down),
         cmocka_unit_test_setup_teardown(certificates_name_users_by_the_rules, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(what_is_wrong_at_the_start_is_said, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_new_file_is_taken_where_its_names_are_the_same, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(another_store_is_taken_for_its_listener_alone, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(startup_errors_name_the_setting, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_new_certificate_needs_the_same_names, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_listeners_new_store_affects_only_that_listener, set_up, tear_down),
         cmocka_unit_test_setup_teardown(before_the_first_client_any_certificate_will_do, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_changed_file_is_noticed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(brokers_must_go_on_trusting_each_other, set_up, tear_down),

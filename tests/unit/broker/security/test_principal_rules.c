@@ -1,4 +1,4 @@
-/* From subjects to users, as Apache Kafka's own class does it. */
+/* Mapping subjects to user names, compared with Apache Kafka's own class. */
 #include "broker/security/principal_rules.h"
 
 #include "broker/security/java_case.h"
@@ -15,8 +15,8 @@
 
 #define NAME_MAX_BYTES 1000
 
-/* Kafka notices some faults of a replacement only when the rule is used, and closes the connection: with us
- * they keep the daemon from starting. */
+/* Kafka notices some errors in a replacement only when it uses the rule, and closes the connection.
+ * Penstock refuses to start with them. */
 static bool is_refused(json_t *line)
 {
     const char *error = json_string_value(json_object_get(line, "error"));
@@ -76,7 +76,7 @@ static enum pst_status apply(const char *text, const char *subject, struct buf *
     return status;
 }
 
-static void what_java_reads_differently_is_refused(void **state)
+static void syntax_that_differs_from_java_is_refused(void **state)
 {
     static const char *const patterns[] = {"[a-z&&[^b]]+",      "[a[b]]+", "(?x)a b",   "(?U)\\w+", "(a)\\10",
                                            "(?i)CN=\xC3\x85se", "\\C+",    "(unclosed", "a{2,1}"};
@@ -96,7 +96,7 @@ static void what_java_reads_differently_is_refused(void **state)
     buf_free(&got);
 }
 
-/* U+212A looks like a K, and is one without regard to case in PCRE2. */
+/* U+212A looks like a K, and case-insensitive PCRE2 matches it as one. */
 static void letters_that_only_look_alike_give_no_name(void **state)
 {
     struct buf got;
@@ -161,7 +161,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rules_give_the_names_that_kafka_gives),
-        cmocka_unit_test(what_java_reads_differently_is_refused),
+        cmocka_unit_test(syntax_that_differs_from_java_is_refused),
         cmocka_unit_test(letters_that_only_look_alike_give_no_name),
         cmocka_unit_test(a_pattern_that_never_ends_gives_no_name),
         cmocka_unit_test(letters_change_as_in_java),

@@ -45,7 +45,7 @@ static void check_line(char *line, size_t length, void *arg)
                 fail_msg("%s: %s is \"%.*s\"", line, name, STR_FORMAT(jaas_option(&module, name)));
         }
     } else if (strstr(refused, "is not allowed") ==
-               NULL) { /* which modules are fine is its user's business */
+               NULL) { /* the caller decides which modules are acceptable */
         if (status != PST_INVALID || reason.length == 0)
             fail_msg("%s", line);
     }
@@ -61,7 +61,7 @@ static void settings_are_read_as_kafka_reads_them(void **state)
     assert_int_equal(lines_each("tests/vectors/security/jaas.jsonl", check_line, NULL), 79);
 }
 
-static void a_reason_says_where_and_no_secret(void **state)
+static void an_error_has_a_position_and_no_secret(void **state)
 {
     struct arena *arena = arena_new(1u << 20);
     struct jaas_module module;
@@ -82,7 +82,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(settings_are_read_as_kafka_reads_them),
-        cmocka_unit_test(a_reason_says_where_and_no_secret),
+        cmocka_unit_test(an_error_has_a_position_and_no_secret),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

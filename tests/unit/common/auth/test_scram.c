@@ -1,4 +1,4 @@
-/* Both sides of SCRAM, against exchanges that Apache Kafka's own classes have had. */
+/* Both sides of SCRAM, compared with exchanges recorded from Apache Kafka's own classes. */
 #include "common/auth/scram.h"
 #include "tests/support/lines.h"
 
@@ -26,7 +26,7 @@ static int64_t number_of(json_t *line, const char *key)
     return json_integer_value(json_object_get(line, key));
 }
 
-/* Bytes written as hex; returns how many. */
+/* Decodes hex, and returns the number of bytes. */
 static size_t bytes_of(json_t *line, const char *key, uint8_t *to, size_t room)
 {
     struct str hex = text_of(line, key);
@@ -46,7 +46,7 @@ static void assert_message(const struct buf *message, struct str expected)
         fail_msg("%.*s\nis not\n%.*s", STR_FORMAT(buf_view(message)), STR_FORMAT(expected));
 }
 
-/* The client's nonce as it stands in its first message. */
+/* Returns the nonce of a client-first message. */
 static struct str nonce_of(struct str client_first)
 {
     const char *at = memmem(client_first.at, client_first.length, ",r=", 3);
@@ -54,7 +54,7 @@ static struct str nonce_of(struct str client_first)
     return str_of_bytes(at + 3, (size_t)(client_first.at + client_first.length - at - 3));
 }
 
-/* As a client does: read, hash, prove. */
+/* Does the client's part: parses the challenge, hashes the password and writes the proof. */
 static enum pst_status prove(struct scram_client *client, struct str password, struct str server_first,
                              struct buf *message)
 {
@@ -153,14 +153,14 @@ static void exchange_line(char *text, size_t length, void *arg)
     json_decref(line);
 }
 
-static void both_sides_say_what_kafka_says(void **state)
+static void both_sides_send_kafkas_messages(void **state)
 {
     (void)state;
     assert_int_equal(lines_each(VECTORS "scram.jsonl", exchange_line, NULL), 28);
 }
 
-/* What the owner of the accounts has to decide as well: it knows alice and "a=b,c", no tokens, and "weak" has
- * too few iterations. */
+/* Adds the decisions of the credential store: it knows alice and "a=b,c", has no delegation tokens, and
+ * "weak" has too few iterations. */
 static bool accepts(const struct scram_server *server)
 {
     return !server->with_token && !server->as_other_user &&
@@ -231,7 +231,7 @@ static void last_messages_are_read_as_strictly_as_by_kafka(void **state)
     assert_int_equal(lines_each(VECTORS "scram-final.jsonl", final_line, NULL), 13);
 }
 
-static void a_client_looks_at_what_the_server_asks_for(void **state)
+static void a_client_validates_the_servers_challenge(void **state)
 {
     static const struct {
         const char *server_first;
@@ -270,7 +270,7 @@ static void a_client_looks_at_what_the_server_asks_for(void **state)
     }
 }
 
-/* With nonces of chance, as in earnest. */
+/* Uses random nonces, as in production. */
 static void both_sides_understand_each_other(void **state)
 {
     const struct str user = STR_LITERAL("=,a");
@@ -305,7 +305,7 @@ static void both_sides_understand_each_other(void **state)
     buf_free(&to_client);
 }
 
-static void what_is_too_long_is_refused(void **state)
+static void oversized_messages_are_refused(void **state)
 {
     char *name = malloc(SCRAM_MESSAGE_BYTES_MAX);
     struct scram_client client;
@@ -328,12 +328,12 @@ static void what_is_too_long_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(both_sides_say_what_kafka_says),
+        cmocka_unit_test(both_sides_send_kafkas_messages),
         cmocka_unit_test(first_messages_are_read_as_strictly_as_by_kafka),
         cmocka_unit_test(last_messages_are_read_as_strictly_as_by_kafka),
-        cmocka_unit_test(a_client_looks_at_what_the_server_asks_for),
+        cmocka_unit_test(a_client_validates_the_servers_challenge),
         cmocka_unit_test(both_sides_understand_each_other),
-        cmocka_unit_test(what_is_too_long_is_refused),
+        cmocka_unit_test(oversized_messages_are_refused),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* Encrypted connections over a pair of sockets. */
+/* TLS connections over a socket pair. */
 #include "common/auth/tls.h"
 
 #include "tests/support/certificates.h"
@@ -18,7 +18,7 @@
 
 #include <cmocka.h>
 
-/* ---- who takes part ---- */
+/* ---- certificates and contexts ---- */
 
 static struct made_certificate ca, foreign_ca;
 static char *ca_pem;
@@ -41,7 +41,7 @@ static int drop_authorities(void **state)
     return 0;
 }
 
-/* The settings with a key of their own; their texts live until the context is made. */
+/* Adds a key to the settings. Their strings live until the context is built. */
 static struct tls_context *context_with(struct tls_settings settings, const struct certificate_spec *spec)
 {
     struct tls_context *context = NULL;
@@ -80,11 +80,11 @@ static struct tls_context *client_context(const struct certificate_spec *spec)
     return context_with((struct tls_settings){.trust.certificates = ca_pem}, spec);
 }
 
-/* ---- two ends ---- */
+/* ---- the two ends of a connection ---- */
 
 struct pair {
     struct transport broker, client;
-    char broker_reason[1000], client_reason[1000]; /* "": its handshake was fine */
+    char broker_reason[1000], client_reason[1000]; /* "" if this end's handshake succeeded */
 };
 
 static void open_sockets(int fds[2])
@@ -92,7 +92,7 @@ static void open_sockets(int fds[2])
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0);
 }
 
-/* 1: done; 0: waits; -1: failed. */
+/* Returns 1 if the handshake is done, 0 if it must wait, or -1 if it failed. */
 static int shake(struct transport *end, char reason[1000])
 {
     enum transport_wait wait;
@@ -111,7 +111,7 @@ static int shake(struct transport *end, char reason[1000])
     return -1;
 }
 
-/* As long as one of them can go on. */
+/* Runs the handshake while either end can make progress. */
 static void shake_hands(struct pair *pair)
 {
     int broker = 0, client = 0;
@@ -129,7 +129,7 @@ static void shake_hands(struct pair *pair)
     assert_true(broker != 0 && client != 0);
 }
 
-/* Takes over the contexts. */
+/* Takes ownership of the contexts. */
 static void connect_pair(struct pair *pair, struct tls_context *broker, struct tls_context *client,
                          const char *host)
 {
@@ -162,9 +162,9 @@ static void expect_text(struct transport *to, const char *text)
     assert_memory_equal(got, text, strlen(text));
 }
 
-/* ---- */
+/* ---- basic traffic ---- */
 
-static void both_ends_agree_and_talk(void **state)
+static void both_ends_finish_the_handshake_and_exchange_data(void **state)
 {
     struct pair pair;
 
@@ -181,14 +181,14 @@ static void both_ends_agree_and_talk(void **state)
     close_pair(&pair);
 }
 
-/* ---- whom to believe ---- */
+/* ---- certificate verification ---- */
 
 struct meeting {
-    const char *host;                      /* the client asks for */
-    const struct certificate_spec *broker; /* NULL: broker_wish */
-    const struct certificate_spec *client; /* NULL: it has none */
+    const char *host;                      /* the host that the client connects to */
+    const struct certificate_spec *broker; /* NULL means broker_wish */
+    const struct certificate_spec *client; /* NULL if there is none */
     enum tls_client_auth auth;
-    const char *client_says; /* part of what it reports; NULL: it is satisfied */
+    const char *client_says; /* part of the expected error; NULL for success */
     const char *broker_says;
 };
 
@@ -211,7 +211,7 @@ static void expect_meeting(const struct meeting *meeting)
     close_pair(&pair);
 }
 
-static void a_client_believes_only_the_host_it_asked_for(void **state)
+static void a_client_verifies_the_host_name(void **state)
 {
     static const char refuses[] = "the client refuses this listener's certificate: ";
     static const struct certificate_spec nameless = {.signer = &ca, .name = "b.example"};
@@ -278,7 +278,7 @@ static void a_client_refuses_certificates_that_are_old_foreign_or_of_another_kin
     }
 }
 
-/* With TLS 1.3 a client is done before the broker has seen its certificate. */
+/* With TLS 1.3 a client finishes its handshake before the broker has checked its certificate. */
 static void a_broker_says_why_it_refuses_a_client(void **state)
 {
     static const struct certificate_spec old = {
@@ -326,7 +326,7 @@ static void a_client_that_sends_first_learns_why_it_was_refused(void **state)
     transport_close(&pair.client);
 }
 
-static void a_broker_knows_who_has_shown_a_certificate(void **state)
+static void a_broker_learns_the_clients_subject(void **state)
 {
     static const enum tls_client_auth asks[] = {TLS_CLIENT_AUTH_REQUESTED, TLS_CLIENT_AUTH_REQUIRED};
     struct pair pair;
@@ -344,7 +344,7 @@ static void a_broker_knows_who_has_shown_a_certificate(void **state)
     close_pair(&pair);
 }
 
-static void any_host_or_certificate_will_do_where_that_is_wished(void **state)
+static void verification_can_be_turned_off(void **state)
 {
     static const struct certificate_spec foreign = {.signer = &foreign_ca, .name = "x", .until_days = -1};
     struct tls_settings any_host = {.trust.certificates = ca_pem, .any_host = true};
@@ -364,7 +364,7 @@ static void any_host_or_certificate_will_do_where_that_is_wished(void **state)
 
 /* ---- protocols and cipher suites ---- */
 
-static void ends_meet_where_their_lists_do(void **state)
+static void versions_and_cipher_suites_are_negotiated(void **state)
 {
     static const struct {
         const char *broker[2], *client[2]; /* protocols, cipher suites */
@@ -431,7 +431,7 @@ static void settings_that_cannot_work_are_refused(void **state)
     }
 }
 
-static void a_broker_must_know_whose_certificates_clients_may_show(void **state)
+static void client_authentication_needs_a_trust_store(void **state)
 {
     struct made_certificate made = make_certificate(&broker_wish);
     char *key = pem_of_key(&made), *certificate = pem_of_certificate(&made);
@@ -451,7 +451,7 @@ static void a_broker_must_know_whose_certificates_clients_may_show(void **state)
     free(certificate);
 }
 
-/* ---- those who speak something else, or stop in the middle ---- */
+/* ---- peers that use another protocol, or stop midway ---- */
 
 static void plain_text_ends_the_handshake_with_a_reason(void **state)
 {
@@ -500,13 +500,13 @@ static void a_client_says_when_the_port_is_not_encrypted(void **state)
     open_sockets(fds);
     client = transport_tls(client_context(NULL), fds[1], "a.example");
     assert_int_equal(shake(&client, reason), 0);
-    close(fds[0]); /* as brokers do that take the hello for the length of a frame */
+    close(fds[0]); /* as a plaintext broker does, which reads the ClientHello as a frame length */
     assert_int_equal(shake(&client, reason), -1);
     assert_non_null(strstr(reason, "closed the connection"));
     transport_close(&client);
 }
 
-/* Cuts what one end says after each number of bytes. */
+/* Truncates one end's handshake after every possible number of bytes. */
 static void a_truncated_handshake_fails_and_nothing_else(void **state)
 {
     (void)state;
@@ -541,7 +541,7 @@ static void a_truncated_handshake_fails_and_nothing_else(void **state)
     }
 }
 
-/* ---- bytes ---- */
+/* ---- sending and receiving ---- */
 
 #define BULK_BYTES 1000003u
 
@@ -555,7 +555,7 @@ static uint8_t *pattern_bytes(void)
     return bytes;
 }
 
-/* Takes what there is, in calls of `room` bytes, until both the socket and the transport are empty. */
+/* Receives in calls of `room` bytes until both the socket and the transport are empty. */
 static size_t take_all(struct transport *from, const uint8_t *expected, size_t room)
 {
     static uint8_t got[BULK_BYTES];
@@ -575,7 +575,7 @@ static size_t take_all(struct transport *from, const uint8_t *expected, size_t r
     }
 }
 
-/* Parts of all lengths, through sockets that take little at a time. */
+/* Sends parts of all lengths through sockets with small buffers. */
 static void parts_arrive_whole_and_in_order(void **state)
 {
     static const size_t rooms[] = {1, 100, 16384, 65536, BULK_BYTES};
@@ -608,7 +608,7 @@ static void parts_arrive_whole_and_in_order(void **state)
     free(bytes);
 }
 
-static void bytes_that_have_left_the_socket_are_reported(void **state)
+static void buffered_bytes_are_reported(void **state)
 {
     struct pair pair;
     char got[10];
@@ -627,8 +627,8 @@ static void bytes_that_have_left_the_socket_are_reported(void **state)
     close_pair(&pair);
 }
 
-/* A request may follow the last message of the handshake so closely that both leave the socket at once. */
-static void what_came_with_the_handshake_is_reported(void **state)
+/* A request may follow the last handshake message so closely that one read returns both. */
+static void data_that_arrives_with_the_handshake_is_reported(void **state)
 {
     char reason[1000] = "";
     struct pair pair;
@@ -683,7 +683,7 @@ static void a_damaged_record_ends_the_connection(void **state)
     close_pair(&pair);
 }
 
-/* ---- peers that do what our own transport never does ---- */
+/* ---- renegotiation and key updates, which Penstock never starts ---- */
 
 struct stranger {
     SSL_CTX *context;
@@ -737,8 +737,8 @@ static void renegotiation_is_refused(void **state)
     leave_stranger(&stranger, &broker);
 }
 
-/* Java asks for new keys after 128 GB, which may be while our side waits to send. */
-static void new_keys_are_agreed_on_while_sending_is_blocked(void **state)
+/* Java requests a key update after 128 GB, possibly while this side is waiting to send. */
+static void a_key_update_works_while_sending_is_blocked(void **state)
 {
     struct transport broker;
     struct stranger stranger = meet_stranger(&broker, TLS1_3_VERSION);
@@ -770,7 +770,7 @@ static void new_keys_are_agreed_on_while_sending_is_blocked(void **state)
     free(bytes);
 }
 
-static void a_peer_that_only_changes_keys_is_left(void **state)
+static void a_peer_that_only_sends_key_updates_is_disconnected(void **state)
 {
     struct transport broker;
     struct stranger stranger = meet_stranger(&broker, TLS1_3_VERSION);
@@ -793,27 +793,27 @@ static void a_peer_that_only_changes_keys_is_left(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(both_ends_agree_and_talk),
-        cmocka_unit_test(a_client_believes_only_the_host_it_asked_for),
+        cmocka_unit_test(both_ends_finish_the_handshake_and_exchange_data),
+        cmocka_unit_test(a_client_verifies_the_host_name),
         cmocka_unit_test(a_client_refuses_certificates_that_are_old_foreign_or_of_another_kind),
         cmocka_unit_test(a_broker_says_why_it_refuses_a_client),
         cmocka_unit_test(a_client_that_sends_first_learns_why_it_was_refused),
-        cmocka_unit_test(a_broker_knows_who_has_shown_a_certificate),
-        cmocka_unit_test(any_host_or_certificate_will_do_where_that_is_wished),
-        cmocka_unit_test(ends_meet_where_their_lists_do),
+        cmocka_unit_test(a_broker_learns_the_clients_subject),
+        cmocka_unit_test(verification_can_be_turned_off),
+        cmocka_unit_test(versions_and_cipher_suites_are_negotiated),
         cmocka_unit_test(settings_that_cannot_work_are_refused),
-        cmocka_unit_test(a_broker_must_know_whose_certificates_clients_may_show),
+        cmocka_unit_test(client_authentication_needs_a_trust_store),
         cmocka_unit_test(plain_text_ends_the_handshake_with_a_reason),
         cmocka_unit_test(a_client_says_when_the_port_is_not_encrypted),
         cmocka_unit_test(a_truncated_handshake_fails_and_nothing_else),
         cmocka_unit_test(parts_arrive_whole_and_in_order),
-        cmocka_unit_test(bytes_that_have_left_the_socket_are_reported),
-        cmocka_unit_test(what_came_with_the_handshake_is_reported),
+        cmocka_unit_test(buffered_bytes_are_reported),
+        cmocka_unit_test(data_that_arrives_with_the_handshake_is_reported),
         cmocka_unit_test(an_end_is_seen_after_the_last_byte),
         cmocka_unit_test(a_damaged_record_ends_the_connection),
         cmocka_unit_test(renegotiation_is_refused),
-        cmocka_unit_test(new_keys_are_agreed_on_while_sending_is_blocked),
-        cmocka_unit_test(a_peer_that_only_changes_keys_is_left),
+        cmocka_unit_test(a_key_update_works_while_sending_is_blocked),
+        cmocka_unit_test(a_peer_that_only_sends_key_updates_is_disconnected),
     };
 
     return cmocka_run_group_tests(tests, make_authorities, drop_authorities);

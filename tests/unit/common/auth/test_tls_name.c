@@ -1,4 +1,4 @@
-/* Subjects of certificates as Java writes them. */
+/* Certificate subjects are formatted as by Java. */
 #include "common/auth/tls_name.h"
 #include "tests/support/lines.h"
 

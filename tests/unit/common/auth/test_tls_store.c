@@ -1,4 +1,4 @@
-/* Every form of store that tests/vectors/tls/make.sh makes. */
+/* Every store format that tests/vectors/tls/make.sh generates. */
 #include "common/auth/tls_store.h"
 
 #include "common/auth/tls_name.h"
@@ -28,8 +28,8 @@ static char *vector(const char *name)
 struct reading {
     struct tls_store store;
     const char *subject;   /* of the first certificate */
-    int certificates;      /* how many */
-    const char *complaint; /* part of it; NULL: the store is read */
+    int certificates;      /* the number of certificates */
+    const char *complaint; /* part of the expected error; NULL for success */
 };
 
 static void expect_reading(const struct reading *reading,
@@ -96,7 +96,7 @@ static void key_stores_of_every_kind_are_read(void **state)
         expect_reading(&readings[i], tls_keys_read);
 }
 
-static void what_is_wrong_with_a_key_store_is_said(void **state)
+static void key_store_errors_are_explained(void **state)
 {
     static const struct reading readings[] = {
         {.store = {"JKS", VECTORS "ec-key.jks", .password = "other"},
@@ -134,7 +134,7 @@ static void trust_stores_of_every_kind_are_read(void **state)
         {.store = {"JKS", VECTORS "trust.jks", STORE_SECRET}, "CN=EC CA,O=Example", 2},
         {.store = {"JKS", VECTORS "trust.jks"},
          "CN=EC CA,O=Example",
-         2}, /* the password is for the hash alone */
+         2}, /* the password only checks the store's integrity */
         {.store = {"JKS", VECTORS "trust.p12", STORE_SECRET}, "CN=EC CA,O=Example", 2},
         {.store = {"PKCS12", VECTORS "trust-openssl.p12", STORE_SECRET}, "CN=EC CA,O=Example", 1},
         /* the CA in a key's chain is not trusted; only ec-key.jks also has it as a trusted entry */
@@ -142,7 +142,7 @@ static void trust_stores_of_every_kind_are_read(void **state)
         {.store = {"PKCS12", VECTORS "ec-key.p12", STORE_SECRET}, "CN=EC broker,O=Example", 1},
         {.store = {"PKCS12", VECTORS "two-keys.p12", STORE_SECRET}, "CN=EC broker,O=Example", 2},
         {.store = {"PEM", VECTORS "rsa-ca.pem"}, "CN=RSA CA,O=Example", 1},
-        {.store = {"PEM", VECTORS "ec-key.pem"}, "CN=EC broker,O=Example", 2}, /* the key is passed over */
+        {.store = {"PEM", VECTORS "ec-key.pem"}, "CN=EC broker,O=Example", 2}, /* the key is skipped */
         {.store = {"JKS", VECTORS "rsa-key.jks", STORE_SECRET}, "CN=RSA CA,O=Example", 2},
         {.store = {"JKS", VECTORS "trust.jks", .password = "other"},
          .complaint = "cannot be opened: the password is wrong"},
@@ -190,7 +190,7 @@ static void keys_are_read_in_every_form_that_openssl_writes(void **state)
         char *key = vector(rsa[i][0]);
 
         expect_keys_text(key, rsa_chain, rsa[i][1], "CN=RSA CA,O=Example");
-        for (char *at = key; *at != 0; at++) /* a setting of one line */
+        for (char *at = key; *at != 0; at++) /* as in a one-line setting */
             *at = *at == '\n' ? ' ' : *at;
         expect_keys_text(key, rsa_chain, rsa[i][1], "CN=RSA CA,O=Example");
         free(key);
@@ -199,7 +199,7 @@ static void keys_are_read_in_every_form_that_openssl_writes(void **state)
     free(rsa_chain);
 }
 
-static void an_encrypted_key_wants_its_password(void **state)
+static void an_encrypted_key_needs_its_password(void **state)
 {
     char *key = vector("rsa-pkcs1-encrypted.pem"), *certificate = vector("rsa-ca.pem");
     struct reading readings[] = {
@@ -231,10 +231,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(key_stores_of_every_kind_are_read),
-        cmocka_unit_test(what_is_wrong_with_a_key_store_is_said),
+        cmocka_unit_test(key_store_errors_are_explained),
         cmocka_unit_test(trust_stores_of_every_kind_are_read),
         cmocka_unit_test(keys_are_read_in_every_form_that_openssl_writes),
-        cmocka_unit_test(an_encrypted_key_wants_its_password),
+        cmocka_unit_test(an_encrypted_key_needs_its_password),
         cmocka_unit_test(two_keys_in_one_text_are_refused),
     };
 

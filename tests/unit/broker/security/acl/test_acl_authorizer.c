@@ -1,4 +1,4 @@
-/* The authorizer follows the metadata: decisions, what it remembers of them, and the audit log. */
+/* The authorizer follows the metadata: its decisions, its cache and the audit log. */
 #include "broker/security/acl/acl_authorizer.h"
 
 #include "broker/metadata/acls.h"
@@ -104,7 +104,7 @@ static bool may(const struct fixture *f, enum acl_operation operation, struct st
     return authorize(&f->authorizer->base, f->alice, operation, ACL_TOPIC, name);
 }
 
-/* Each question twice: the second answer is remembered. */
+/* Checks twice, so that the second decision comes from the cache. */
 static void assert_may(const struct fixture *f, enum acl_operation operation, bool expected)
 {
     for (int i = 0; i < 2; i++) {
@@ -113,7 +113,7 @@ static void assert_may(const struct fixture *f, enum acl_operation operation, bo
     }
 }
 
-static void changes_count_at_once(void **state)
+static void changes_apply_at_once(void **state)
 {
     struct fixture *f = *state;
 
@@ -129,7 +129,7 @@ static void changes_count_at_once(void **state)
     assert_may(f, ACL_READ, false);
 }
 
-static void questions_differ_in_all_they_say(void **state)
+static void every_field_is_part_of_the_cache_key(void **state)
 {
     struct fixture *f = *state;
     struct principal *others[] = {
@@ -156,8 +156,8 @@ static void questions_differ_in_all_they_say(void **state)
     assert_false(may(f, ACL_READ, str_of(long_name + 1)));
 }
 
-/* Kafka's numbers, less what is not allowed. */
-static void clients_learn_what_they_may_do(void **state)
+/* Kafka's bit masks, without the operations that are denied. */
+static void authorized_operations_are_reported(void **state)
 {
     struct fixture *f = *state;
     struct principal *root = principal_new(STR_LITERAL("User"), STR_LITERAL("root"), STR_LITERAL("10.0.0.7"));
@@ -173,7 +173,7 @@ static void clients_learn_what_they_may_do(void **state)
     principal_unref(root);
 }
 
-static void there_is_none_without_the_option(void **state)
+static void there_is_no_authorizer_without_the_option(void **state)
 {
     struct broker_options options = {.authorizer_class_name = "", .super_users = ""};
     struct acl_authorizer *authorizer;
@@ -201,7 +201,7 @@ static void refusals_are_logged_with_their_rule(void **state)
     deny.pattern = ACL_PREFIXED;
     create(f, deny);
     assert_false(may(f, ACL_WRITE, TOPIC));
-    assert_string_equal(logged(f), ""); /* nobody was told */
+    assert_string_equal(logged(f), ""); /* authorize() alone logs nothing */
     for (int i = 0; i < 3; i++)
         authorizer_audit(&f->authorizer->base, API_PRODUCE, f->alice, ACL_WRITE, ACL_TOPIC, TOPIC);
     authorizer_audit(&f->authorizer->base, API_FETCH, f->alice, ACL_READ, ACL_TOPIC,
@@ -235,7 +235,7 @@ static void repeated_refusals_are_counted(void **state)
     assert_int_equal(repeated, 1);
 }
 
-/* ---- readers beside changes ---- */
+/* ---- concurrent readers and changes ---- */
 
 struct reader {
     const struct fixture *fixture;
@@ -244,14 +244,14 @@ struct reader {
     unsigned wrong;
 };
 
-/* Alice may always read "t", and nobody else's topic. */
+/* Alice may always read "t", and never another topic. */
 static void *read_rules(void *arg)
 {
     struct reader *reader = arg;
     char name[16];
 
     for (unsigned i = 0; !atomic_load(reader->stop); i++) {
-        snprintf(name, sizeof name, "u%u", i % 100000); /* not remembered */
+        snprintf(name, sizeof name, "u%u", i % 100000); /* not cached */
         reader->wrong +=
             !may(reader->fixture, ACL_READ, TOPIC) || may(reader->fixture, ACL_READ, str_of(name));
     }
@@ -285,10 +285,10 @@ static void readers_need_no_lock(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(changes_count_at_once),
-        TEST(questions_differ_in_all_they_say),
-        TEST(clients_learn_what_they_may_do),
-        TEST(there_is_none_without_the_option),
+        TEST(changes_apply_at_once),
+        TEST(every_field_is_part_of_the_cache_key),
+        TEST(authorized_operations_are_reported),
+        TEST(there_is_no_authorizer_without_the_option),
         TEST(refusals_are_logged_with_their_rule),
         TEST(repeated_refusals_are_counted),
         TEST(readers_need_no_lock),

@@ -1,5 +1,4 @@
-/* Who may do what: answers of Apache Kafka's StandardAuthorizer, and a search through all entries to compare
- * with. */
+/* ACL decisions, compared with those of Apache Kafka's StandardAuthorizer and with a linear search. */
 #include "broker/security/acl/acl_rules.h"
 #include "tests/support/lines.h"
 
@@ -13,7 +12,7 @@
 
 #define VECTORS "tests/vectors/security/"
 
-/* ---- Kafka's answers ---- */
+/* ---- Kafka's recorded decisions ---- */
 
 static struct str text_at(const json_t *list, size_t index)
 {
@@ -43,7 +42,7 @@ static struct acl acl_of(const json_t *list)
                         .permission = code_at(list, 6, ACL_FIELD_PERMISSION)};
 }
 
-/* The address as connections know it (conn_host). */
+/* Returns the address in the form of conn_host. */
 static struct str host_of(struct str address)
 {
     static const char *const hosts[][2] = {
@@ -196,8 +195,8 @@ static void filters_find_what_kafka_finds(void **state)
     assert_int_equal(filters, 240);
 }
 
-/* A later version may know more operations.  Their entries cover resources as all others do. */
-static void unknown_operations_close_what_is_open(void **state)
+/* A later version may know more operations. Their ACLs cover resources as all others do. */
+static void an_unknown_operation_closes_an_open_resource(void **state)
 {
     struct acl_rules *rules = acl_rules_new(str_null(), true);
     struct principal *alice = principal_of(STR_LITERAL("User:alice"), STR_LITERAL("10.0.0.7"));
@@ -299,7 +298,7 @@ static void a_denied_subnet_wins_until_its_entry_is_removed(void **state)
     acl_rules_free(after);
 }
 
-/* ---- a search through all entries ---- */
+/* ---- a linear search through all ACLs ---- */
 
 #define ENTRIES_MAX 60u
 #define VERSIONS    4u
@@ -413,7 +412,7 @@ static bool search(const struct entries *entries, bool open, const struct princi
     return allowed || (open && !covered);
 }
 
-/* Whether an entry with DENY leaves nothing of what `allow` gives, or nothing at all. */
+/* Whether a DENY cancels everything that `allow` grants, or denies every resource. */
 static bool is_overruled(const struct entries *entries, const struct principal *principal,
                          enum acl_operation operation, const struct acl *allow)
 {
@@ -447,7 +446,7 @@ static bool search_any(const struct entries *entries, bool open, const struct pr
     return allowed;
 }
 
-/* The entry that is said to have decided exists, and decides so. */
+/* Checks that the ACL in the verdict exists and gives that decision. */
 static void check_verdict(const struct entries *entries, const struct principal *principal,
                           enum acl_operation operation, struct str name, const struct acl_verdict *verdict)
 {
@@ -484,7 +483,7 @@ static void compare(const struct entries *entries, bool open, unsigned *seed)
     principal_unref(principal);
 }
 
-/* Entries come and go.  Rules that others may still read stay as they were. */
+/* Adds and removes ACLs. Earlier copies of the rules, which other threads may still read, must not change. */
 static void rules_decide_as_a_search_does(void **state)
 {
     unsigned seed = 848;
@@ -520,7 +519,7 @@ int main(void)
         cmocka_unit_test(decisions_are_those_of_kafka),
         cmocka_unit_test(any_resource_is_decided_as_kafka_does),
         cmocka_unit_test(filters_find_what_kafka_finds),
-        cmocka_unit_test(unknown_operations_close_what_is_open),
+        cmocka_unit_test(an_unknown_operation_closes_an_open_resource),
         cmocka_unit_test(a_subnet_holds_its_addresses_and_no_others),
         cmocka_unit_test(a_denied_subnet_wins_until_its_entry_is_removed),
         cmocka_unit_test(rules_decide_as_a_search_does),

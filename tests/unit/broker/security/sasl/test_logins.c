@@ -1,4 +1,4 @@
-/* What the settings of logins must say, before a daemon starts with them. */
+/* Validation of the SASL settings at startup. */
 #include "broker/security/sasl/logins.h"
 
 #include <setjmp.h>
@@ -37,7 +37,7 @@ static struct broker_options options_with(const struct setting *settings, size_t
     return options;
 }
 
-static void what_cannot_work_is_refused_by_its_name(void **state)
+static void invalid_settings_are_refused_by_name(void **state)
 {
     static const struct {
         struct setting settings[3];
@@ -132,7 +132,7 @@ static void each_listener_has_its_mechanisms(void **state)
     options_free(&options);
 }
 
-static void a_start_without_keys_says_where_they_are_not(void **state)
+static void missing_keys_are_reported_with_their_url(void **state)
 {
     const struct setting settings[] = {
         {PREFIX "sasl.enabled.mechanisms", "OAUTHBEARER"},
@@ -160,9 +160,9 @@ static void a_start_without_keys_says_where_they_are_not(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_cannot_work_is_refused_by_its_name),
+        cmocka_unit_test(invalid_settings_are_refused_by_name),
         cmocka_unit_test(each_listener_has_its_mechanisms),
-        cmocka_unit_test(a_start_without_keys_says_where_they_are_not),
+        cmocka_unit_test(missing_keys_are_reported_with_their_url),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* Bearer tokens, with and without signatures, as Apache Kafka takes and refuses them. */
+/* Signed and unsecured bearer tokens are accepted and refused as by Apache Kafka. */
 #include "broker/security/sasl/sasl_oauth.h"
 #include "tests/support/lines.h"
 #include "tests/support/temp_dir.h"
@@ -41,7 +41,7 @@ static enum sasl_outcome take(struct sasl_exchange *exchange, struct str token, 
 
 /* ---- unsecured ---- */
 
-/* Kafka's validator as an operator chooses it, with these options. */
+/* Creates the unsecured validator with these JAAS options. */
 static struct sasl_mechanism *unsecured(json_t *options)
 {
     struct jaas_option list[8];
@@ -96,7 +96,7 @@ static void unsecured_line(char *text, size_t length, void *arg)
     json_decref(line);
 }
 
-static void unsecured_tokens_are_taken_as_by_kafka(void **state)
+static void unsecured_tokens_are_validated_as_by_kafka(void **state)
 {
     (void)state;
     assert_int_equal(lines_each(VECTORS "oauth-unsecured.jsonl", unsecured_line, NULL), 52);
@@ -161,13 +161,13 @@ static void signed_line(char *text, size_t length, void *arg)
     json_decref(line);
 }
 
-static void signed_tokens_are_taken_as_by_kafka(void **state)
+static void signed_tokens_are_validated_as_by_kafka(void **state)
 {
     (void)state;
     assert_int_equal(lines_each(VECTORS "oauth-signed.jsonl", signed_line, NULL), 46);
 }
 
-static void a_set_of_keys_may_hold_others(void **state)
+static void a_key_set_may_hold_unusable_keys(void **state)
 {
     static const struct {
         const char *text;
@@ -210,9 +210,9 @@ static void a_set_of_keys_may_hold_others(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(unsecured_tokens_are_taken_as_by_kafka),
-        cmocka_unit_test(signed_tokens_are_taken_as_by_kafka),
-        cmocka_unit_test(a_set_of_keys_may_hold_others),
+        cmocka_unit_test(unsecured_tokens_are_validated_as_by_kafka),
+        cmocka_unit_test(signed_tokens_are_validated_as_by_kafka),
+        cmocka_unit_test(a_key_set_may_hold_unusable_keys),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* Mechanisms of the daemon, one token after the other, with what Apache Kafka has answered. */
+/* The broker's SASL mechanisms, token by token, compared with Apache Kafka's responses. */
 #include "broker/metadata/credentials.h"
 #include "broker/security/sasl/sasl_plain.h"
 #include "broker/security/sasl/sasl_scram.h"
@@ -22,7 +22,7 @@ static struct str text_of(json_t *line, const char *key)
     return str_of_bytes(json_string_value(value), json_string_length(value));
 }
 
-/* One token; the answer is to be freed. */
+/* Sends one token. The caller frees the response. */
 static enum sasl_outcome take(struct sasl_exchange *exchange, struct str token, struct sasl_step *step,
                               struct buf *answer)
 {
@@ -59,7 +59,7 @@ static void plain_line(char *text, size_t length, void *arg)
     json_decref(line);
 }
 
-static void plain_answers_as_kafka_does(void **state)
+static void plain_responds_as_kafka_does(void **state)
 {
     const struct str accounts =
         STR_LITERAL("PlainLoginModule required username=\"admin\" user_alice=\"alice-secret\" "
@@ -143,7 +143,7 @@ static void set_password(struct scram_fixture *f, const char *user, const char *
     assert_int_equal(credential.error, 0);
 }
 
-static enum sasl_outcome log_in(struct scram_fixture *f, const char *user, const char *password)
+static enum sasl_outcome connect_as(struct scram_fixture *f, const char *user, const char *password)
 {
     struct sasl_exchange *exchange = f->mechanism->begin(f->mechanism);
     uint8_t salted[SCRAM_KEY_BYTES_MAX];
@@ -168,7 +168,8 @@ static enum sasl_outcome log_in(struct scram_fixture *f, const char *user, const
         assert_true(str_equal_text(step.user, user));
         assert_int_equal(scram_client_verify(&client, buf_view(&answer)), PST_OK);
     }
-    assert_true(outcome == SASL_DONE || answer.length == 0); /* strangers are not told what was wrong */
+    /* an unauthenticated client is not told the reason */
+    assert_true(outcome == SASL_DONE || answer.length == 0);
     buf_free(&answer);
     buf_free(&message);
     scram_client_end(&client);
@@ -180,19 +181,19 @@ static void scram_users_are_those_of_the_newest_metadata(void **state)
 {
     struct scram_fixture *f = *state;
 
-    assert_int_equal(log_in(f, "alice", "secret"), SASL_REFUSED);
+    assert_int_equal(connect_as(f, "alice", "secret"), SASL_REFUSED);
     set_password(f, "alice", "secret");
-    assert_int_equal(log_in(f, "alice", "secret"), SASL_DONE);
-    assert_int_equal(log_in(f, "alice", "Secret"), SASL_REFUSED);
-    assert_int_equal(log_in(f, "Alice", "secret"), SASL_REFUSED);
+    assert_int_equal(connect_as(f, "alice", "secret"), SASL_DONE);
+    assert_int_equal(connect_as(f, "alice", "Secret"), SASL_REFUSED);
+    assert_int_equal(connect_as(f, "Alice", "secret"), SASL_REFUSED);
     set_password(f, "alice", "other");
-    assert_int_equal(log_in(f, "alice", "secret"), SASL_REFUSED);
-    assert_int_equal(log_in(f, "alice", "other"), SASL_DONE);
+    assert_int_equal(connect_as(f, "alice", "secret"), SASL_REFUSED);
+    assert_int_equal(connect_as(f, "alice", "other"), SASL_DONE);
     set_password(f, "alice", NULL);
-    assert_int_equal(log_in(f, "alice", "other"), SASL_REFUSED);
+    assert_int_equal(connect_as(f, "alice", "other"), SASL_REFUSED);
 }
 
-static void a_client_logs_in_as_itself_and_without_a_delegation_token(void **state)
+static void a_client_authenticates_as_itself_and_without_a_delegation_token(void **state)
 {
     static const struct {
         const char *token;
@@ -221,7 +222,7 @@ static void a_client_logs_in_as_itself_and_without_a_delegation_token(void **sta
     }
 }
 
-/* Over HTTP a password comes as it is.  One that was right is remembered, but not beyond a change. */
+/* HTTP sends the password itself. A correct password is cached, but only until the credential changes. */
 static void a_password_is_checked_against_the_same_users(void **state)
 {
     struct scram_fixture *f = *state;
@@ -246,10 +247,10 @@ static void a_password_is_checked_against_the_same_users(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(plain_answers_as_kafka_does),
+        cmocka_unit_test(plain_responds_as_kafka_does),
         cmocka_unit_test_setup_teardown(scram_users_are_those_of_the_newest_metadata, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_client_logs_in_as_itself_and_without_a_delegation_token, set_up,
-                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_client_authenticates_as_itself_and_without_a_delegation_token,
+                                        set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_password_is_checked_against_the_same_users, set_up, tear_down),
     };
 
