@@ -25,7 +25,7 @@ struct tls_stream {
     struct tls_side side;
     char *host;           /* clients only */
     char *name;           /* the peer's subject; NULL if it presented no certificate */
-    char *trouble;        /* why the connection failed, if errno does not explain it */
+    char *error_text;     /* why the connection failed, if errno does not explain it */
     unsigned key_updates; /* received since the peer's last application data */
     int error;            /* the errno of a failure, which is permanent */
     bool established;     /* the handshake is done */
@@ -73,8 +73,8 @@ BIO_METHOD *tls_socket_method(void)
 /* Keeps only the first error, which is the cause of the later ones. Frees `text`. */
 static void keep_trouble(struct tls_stream *stream, struct buf *text)
 {
-    if (stream->trouble == NULL)
-        stream->trouble = str_dup(buf_view(text));
+    if (stream->error_text == NULL)
+        stream->error_text = str_dup(buf_view(text));
     buf_free(text);
 }
 
@@ -169,7 +169,7 @@ static const char *tls_trouble(const struct transport *transport)
 {
     const struct tls_stream *stream = transport->state;
 
-    return stream == NULL ? NULL : stream->trouble;
+    return stream == NULL ? NULL : stream->error_text;
 }
 
 /* ---- handshake ---- */
@@ -431,7 +431,7 @@ static void stream_free(struct tls_stream *stream)
     SSL_free(stream->ssl);
     tls_context_unref(stream->context);
     free(stream->name);
-    free(stream->trouble);
+    free(stream->error_text);
     free(stream->host);
     free(stream);
 }
