@@ -16,13 +16,13 @@ scrape_configs:
     static_configs:
       - targets: ["127.0.0.1:9644"]
 
-  # group offsets by partition, which only rules.yml needs
+  # group offsets and leaders by partition, which only rules.yml needs
   - job_name: penstock-partitions
     metrics_path: /metrics/partitions
     scrape_interval: 1m
     static_configs:
       - targets: ["127.0.0.1:9644"]
-    metric_relabel_configs: # keeps only the group metrics
+    metric_relabel_configs: # keeps only what rules.yml uses and the first job lacks
       - source_labels: [__name__]
-        regex: penstock_group_.*
+        regex: penstock_group_.*|penstock_partition_(leader|leader_is_preferred|replicas|in_sync_replicas|under_replicated)
         action: keep

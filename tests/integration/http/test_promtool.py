@@ -43,9 +43,12 @@ def families_are_there_and_well_named():
     assert client.fetch("t", 7)[0] == 1
     wait_for(lambda: commit(client, "g", "t", 0, 0), "the coordinator")
     known, texts = set(), []
+    with open(os.path.join(CONF, "prometheus/prometheus.yml"), encoding="utf-8") as file:
+        kept_by_the_second_job = re.search(r"regex: (.*)\n +action: keep", file.read())[1]
     for path in ("/metrics", "/metrics/partitions"):
-        known |= {name.split("{")[0] for name in scrape(broker, path)}
-        known |= set(re.findall("^# TYPE ([a-z_]+) ", read_metrics(broker, path), re.M))  # some have samples only in a cluster
+        names = {name.split("{")[0] for name in scrape(broker, path)}
+        names |= set(re.findall("^# TYPE ([a-z_]+) ", read_metrics(broker, path), re.M))  # some have samples only in a cluster
+        known |= {name for name in names if path == "/metrics" or re.fullmatch(kept_by_the_second_job, name)}
         connection = http.client.HTTPConnection("127.0.0.1", broker.http_port, timeout=60)
         connection.request("GET", path)
         promtool("check", "metrics", text=connection.getresponse().read().decode())
