@@ -1,6 +1,6 @@
 # Penstock: `make help` lists the targets.
 #
-# One file, no recursion.  CONFIG picks the tree: build/release (default), debug, asan, tsan, fuzz.
+# A single, non-recursive Makefile. CONFIG selects the build tree: build/release (default), debug, asan, tsan or fuzz.
 
 comma := ,
 
@@ -9,7 +9,7 @@ BUILD  ?= build/$(CONFIG)
 GEN    := $(BUILD)/gen
 PREFIX ?= /usr/local
 LIBDIR ?= $(PREFIX)/lib
-# where the daemon's properties file is: /etc for what is installed in /usr
+# The daemon's properties file goes below this directory. With PREFIX=/usr it is /etc, not /usr/etc.
 SYSCONFDIR ?= $(if $(filter /usr,$(PREFIX)),/etc,$(PREFIX)/etc)
 # The only place that defines the version.
 VERSION := 0.3.0
@@ -19,7 +19,7 @@ CC     ?= cc
 OBJCOPY ?= objcopy
 CFLAGS ?=
 WERROR ?=
-# V=1 prints whole commands
+# V=1 prints the full commands.
 V      ?=
 Q      := $(if $(V),,@)
 say     = $(if $(V),@:,@printf '  %-6s %s\n' $(1) $@)
@@ -44,7 +44,7 @@ ALL_LDFLAGS := -pthread $(filter -fsanitize%,$(MODE)) $(if $(filter release,$(CO
 BASE_LIBS   := -lssl -lcrypto -lz -llz4 -lzstd -lsnappy -lpcre2-8
 DAEMON_LIBS := -levent_core -levent_extra -levent_openssl -ljansson
 TEST_LIBS   := -lcmocka -ljansson
-# librdkafka's mock cluster, for the one test that uses it; without the package that test skips itself
+# One test uses librdkafka's mock cluster. That test skips itself if librdkafka-dev is not installed.
 MOCK_LIBS   := $(if $(wildcard /usr/include/librdkafka/rdkafka_mock.h),-lrdkafka)
 
 # --- sources: a new file below one of these folders is found automatically ---
@@ -58,10 +58,10 @@ BROKER_SRC   := $(filter-out broker/main.c,$(call sources,broker))
 CLIENT_SRC   := $(filter-out client/cli/%,$(call sources,client))
 CLI_SRC      := $(call sources,client/cli)
 SUPPORT_SRC  := $(wildcard tests/support/*.c)
-# programs that test one part alone, and programs that test the library against a daemon they start
+# C test programs: the unit tests, and the integration tests that run the library against a daemon.
 UNIT_SRC     := $(call sources,tests/unit tests/integration,test_*)
 FUZZ_SRC     := $(wildcard tests/fuzz/fuzz_*.c)
-# clang's libFuzzer has a main of its own; every other configuration replays the kept inputs
+# libFuzzer brings its own main(). In every other configuration, the fuzz targets replay the saved corpus.
 FUZZ_MAIN    := $(if $(filter fuzz,$(CONFIG)),,tests/fuzz/replay.c)
 
 objects = $(patsubst %.c,$(BUILD)/%.o,$(1))
@@ -70,7 +70,7 @@ BROKER_OBJ   := $(call objects,$(BROKER_SRC)) $(GEN)/console_files.o
 CLIENT_OBJ   := $(call objects,$(CLIENT_SRC))
 CLI_OBJ      := $(call objects,$(CLI_SRC))
 SUPPORT_OBJ  := $(call objects,$(SUPPORT_SRC))
-# parts of the command line that stand alone, for their unit tests
+# Self-contained parts of the command line, which are linked into the unit tests.
 CLI_TEST_OBJ := $(BUILD)/client/cli/core/when.o
 FUZZ_OBJ     := $(call objects,tests/fuzz/fuzz.c $(FUZZ_MAIN))
 UNIT_BIN     := $(patsubst %.c,$(BUILD)/%,$(UNIT_SRC))
@@ -95,7 +95,7 @@ all: $(BUILD)/penstockd $(BUILD)/penstock $(CLIENT_A) $(CLIENT_SO) $(MANUALS) ##
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z][a-z_.-]*:.*## /{printf "  %-22s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-clean: ## remove every build tree
+clean: ## remove all build trees
 	rm -rf build
 
 # --- generated code ---
@@ -116,14 +116,14 @@ $(GEN)/schemas.c: $(SCHEMAS) $(MSGC)
 	$(call say,MSGC)
 	$(Q)$(MSGC) --list $@ $(SCHEMAS)
 
-# the page at / of the daemon's HTTP server, and what describes its API; packed
+# The web console and the OpenAPI description are compressed and embedded in the daemon.
 CONSOLE := $(wildcard $(addprefix broker/admin/console/*.,html css js svg)) broker/admin/rest/openapi.json
 $(GEN)/console_files.c: $(CONSOLE) broker/admin/console/embed.sh
 	@mkdir -p $(@D)
 	$(call say,PACK)
 	$(Q)broker/admin/console/embed.sh $@ $(CONSOLE)
 
-# the loggers that have a level of their own: the first parts of the names of all events
+# The loggers whose level can be set separately: the first component of every log event name.
 $(GEN)/loggers.h: broker/main.c $(BROKER_SRC)
 	@mkdir -p $(@D)
 	@cat $^ | tr '\n' ' ' | grep -oE 'LOG_(ERROR|WARN|INFO|DEBUG)\( *"[a-z]+\.' | sed -E 's/.*"([a-z]+)\./"\1",/' | sort -u >$@.new
@@ -132,7 +132,7 @@ $(BUILD)/broker/main.o: $(GEN)/loggers.h
 
 generated: $(GEN_HEADERS) $(GEN_SOURCES) $(GEN)/schemas.c $(GEN)/console_files.c $(GEN)/loggers.h
 
-# --- compile: changed flags rebuild everything ---
+# --- compilation: a change of flags rebuilds everything ---
 $(BUILD)/flags: FORCE
 	@mkdir -p $(@D)
 	@echo '$(CC) $(subst ','\'',$(ALL_CFLAGS))' | cmp -s - $@ || echo '$(CC) $(subst ','\'',$(ALL_CFLAGS))' > $@
@@ -169,13 +169,13 @@ $(SUPPORT_LIB): $(SUPPORT_OBJ)
 	$(call say,AR)
 	$(Q)$(AR) rcs $@ $^
 
-# for programs of this tree, some of which look inside
+# The library for the programs in this tree, some of which use its internal symbols.
 $(CLIENT_LIB): $(BASE_OBJ) $(CLIENT_OBJ)
 	@rm -f $@
 	$(call say,AR)
 	$(Q)$(AR) rcs $@ $^
 
-# for everybody else: one object whose only global names are pst_..., so that none clashes with its user's
+# The library for users: one object in which only pst_* symbols are global, so that none clashes with the application's.
 $(CLIENT_A): $(BASE_OBJ) $(CLIENT_OBJ)
 	@rm -f $@
 	$(call say,AR)
@@ -192,12 +192,13 @@ $(BUILD)/penstockd: $(BUILD)/broker/main.o $(BROKER_LIB) $(BASE_LIB)
 	$(call say,LINK)
 	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS)
 
-# the offline commands use the log's own code: they cannot disagree with the daemon
+# The offline commands link the daemon's log code, so they cannot interpret a log differently.
 $(BUILD)/penstock: $(CLI_OBJ) $(BROKER_LIB) $(CLIENT_LIB)
 	$(call say,LINK)
 	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(BASE_LIBS)
 
-# For containers, which have no libraries.  The linker warns of names looked up by plug-ins of glibc's; files and DNS are built in.
+# Static programs for the container image, which has no shared libraries. The linker's warnings about glibc's NSS plug-ins are
+# hidden: lookups in files and DNS are built in.
 STATIC := $(if $(filter release,$(CONFIG)),$(addprefix $(BUILD)/static/,penstockd penstock))
 STATIC_LIBS := -Wl,--start-group $(DAEMON_LIBS) $(BASE_LIBS) -lstdc++ -Wl,--end-group -lm
 
@@ -212,7 +213,7 @@ $(MANUALS) &: $(BUILD)/penstockd $(BUILD)/penstock $(wildcard conf/man/*) broker
 	$(call say,MAN)
 	$(Q)conf/man/make.sh $(BUILD) $(BUILD)/man
 
-# --- tests: every tests/unit/**/test_*.c and tests/integration/**/test_*.c is a program of its own ---
+# --- tests: every tests/unit/**/test_*.c and tests/integration/**/test_*.c is a separate program ---
 $(BUILD)/tests/integration/library/test_client_mock: TEST_LIBS += $(MOCK_LIBS)
 
 TEST_OBJ = $(SUPPORT_OBJ) $(CLIENT_OBJ) $(CLI_TEST_OBJ)
@@ -220,10 +221,10 @@ $(UNIT_BIN): $(BUILD)/%: $(BUILD)/%.o $(SUPPORT_OBJ) $(BROKER_LIB) $(BUILD)/clie
 	$(call say,LINK)
 	$(Q)$(CC) -o $@ $< $(TEST_OBJ) $(BROKER_LIB) $(BASE_LIB) $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 
-# as the daemon is linked: protocol/link stands without the rest of the library
+# The daemon uses protocol/link without the client library, so these tests are linked without it too.
 $(filter $(BUILD)/tests/unit/protocol/link/%,$(UNIT_BIN)): TEST_OBJ :=
 
-# crash simulations: workers run inline, in an order that a seed repeats
+# Crash simulations run their workers inline, in an order that the seed determines.
 SIM_BIN := $(filter $(BUILD)/tests/unit/sim/%,$(UNIT_BIN))
 SIM_OBJ := $(call objects,$(wildcard tests/sim/*.c))
 $(SIM_BIN): $(SIM_OBJ)
@@ -233,7 +234,7 @@ $(BUILD)/client.objs: $(CLIENT_OBJ) $(CLI_TEST_OBJ)
 	@mkdir -p $(@D)
 	@touch $@
 
-# a daemon whose files fail on command: the composition root is compiled again, with other files
+# A daemon with injectable file errors: broker.c is compiled again, with faulty_files in place of posix_files.
 FAULTS_OBJ := $(BUILD)/tests/faults/broker.o $(BUILD)/tests/faults/faulty_files.o $(BUILD)/tests/faults/delays.o
 
 $(BUILD)/tests/faults/broker.o: broker/broker.c $(BUILD)/flags | $(GEN_HEADERS)
@@ -245,7 +246,7 @@ $(BUILD)/penstockd-faults: $(BUILD)/broker/main.o $(FAULTS_OBJ) $(BROKER_LIB) $(
 	$(call say,LINK)
 	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(DAEMON_LIBS) $(BASE_LIBS)
 
-# Archives only: each target takes what it uses.
+# Linking archives lets each fuzz target pull in only the objects that it uses.
 $(FUZZ_BIN): $(BUILD)/%: $(BUILD)/%.o $(FUZZ_OBJ) $(CLI_LIB) $(SUPPORT_LIB) $(BROKER_LIB) $(CLIENT_LIB)
 	$(call say,LINK)
 	$(Q)$(CC) -o $@ $^ $(ALL_LDFLAGS) $(if $(FUZZ_MAIN),,-fsanitize=fuzzer) $(DAEMON_LIBS) $(BASE_LIBS) $(TEST_LIBS)
@@ -258,52 +259,52 @@ fuzz-bins: $(FUZZ_BIN)
 .PHONY: deps check check-slow check-unit check-integration check-sanitize check-threads check-clients check-cluster check-browser check-librdkafka fuzz soak lint demo install uninstall format
 JOBS ?= 2
 
-deps: ## install the packages needed to build and test (Debian, Ubuntu), as conf/deps.sh does where there is no make yet
+deps: ## install the packages needed to build and test (Debian, Ubuntu); without make, run conf/deps.sh
 	conf/deps.sh
 
-check: all unit-bins lint-quick ## the quick tests: unit, protocol vectors, integration with a real daemon (2 minutes)
+check: all unit-bins lint-quick ## run the quick tests: unit tests, protocol vectors, integration tests with a real daemon (2 minutes)
 	tests/run --jobs $(JOBS) --build $(BUILD) --speed quick
 
-check-slow: all unit-bins $(STATIC) ## the tests in tests/slow.txt: simulations, long scenarios, packages and the image
+check-slow: all unit-bins $(STATIC) ## run the tests in tests/slow.txt: simulations, long scenarios, packages and the image
 	tests/run --jobs $(JOBS) --build $(BUILD) --speed slow
 
-check-unit: unit-bins ## the unit tests alone
+check-unit: unit-bins ## run only the unit tests
 	tests/run --jobs $(JOBS) --build $(BUILD) --only unit
 
-check-integration: all unit-bins $(STATIC) ## the tests that run the daemon alone
+check-integration: all unit-bins $(STATIC) ## run only the integration tests
 	tests/run --jobs $(JOBS) --build $(BUILD) --only integration
 
-check-sanitize: ## unit and integration tests under ASan+UBSan, threaded tests under TSan
+check-sanitize: ## run the unit and integration tests under ASan+UBSan, and the threaded tests under TSan
 	$(MAKE) CONFIG=asan all unit-bins
 	tests/run --jobs $(JOBS) --build build/asan
 	$(MAKE) check-threads
 
 # The simulations run their workers inline, so TSan has nothing to find in them.
 THREADED_SRC = $(shell grep -lE 'pthread_create|workers_new|stage_open|daemon_start|log_fixture' $(filter-out tests/unit/sim/%,$(UNIT_SRC)))
-check-threads: ## the tests that run threads, under TSan
+check-threads: ## run the threaded tests under TSan
 	$(MAKE) CONFIG=tsan build/tsan/penstockd build/tsan/penstock $(THREADED_SRC:%.c=build/tsan/%)
 	tests/run --jobs $(JOBS) --build build/tsan --exact $(basename $(patsubst tests/integration/%,%,$(THREADED_SRC:tests/unit/%=%)))
 
 KILLS   ?= 200
 CRASHES ?= 1000000
-soak: all unit-bins ## the tests that chance decides, for long: KILLS=200 under load, CRASHES=1000000 of a log, the other simulations in proportion (an hour)
+soak: all unit-bins ## run the randomized tests for an hour: KILLS=200 kills under load, CRASHES=1000000 simulated log crashes, other simulations in proportion
 	PENSTOCK_KILLS=$(KILLS) PENSTOCK_STOPS=$(KILLS) PENSTOCK_CRASHES=$(CRASHES) tests/run --jobs $(JOBS) --timeout 86400 --build $(BUILD) \
 	    test_kill test_stop sim/
 
-bench: all ## measure the broker beside Apache Kafka, and write the table of tests/bench/README.md (15 minutes, a quiet machine)
+bench: all ## benchmark Penstock and Apache Kafka, and update tests/bench/README.md (15 minutes; needs an idle machine)
 	tests/bench/run --build $(BUILD) --record
 
-check-clients: all unit-bins ## tests with other people's Kafka clients, as far as this machine has them
+check-clients: all unit-bins ## test with other projects' Kafka clients; skips clients that cannot be installed
 	tests/clients/run --build $(BUILD)
 
 CLUSTER_ARGS ?=
-check-cluster: all $(BUILD)/penstockd-faults ## three brokers beside Apache Kafka's controllers, broken in every way under load (4 minutes; CLUSTER_ARGS=--soak: an hour)
+check-cluster: all $(BUILD)/penstockd-faults ## inject faults under load into three brokers with Apache Kafka's controllers (4 minutes; an hour with CLUSTER_ARGS=--soak)
 	tests/cluster/run --build $(BUILD) $(CLUSTER_ARGS)
 
-check-browser: all ## the console in a real browser (conf/deps.sh --browser installs it)
+check-browser: all ## test the web console in a real browser (conf/deps.sh --browser installs one)
 	tests/browser/run --build $(BUILD)
 
-check-librdkafka: all ## librdkafka's own tests of groups and offsets, against our daemon (minutes)
+check-librdkafka: all ## run librdkafka's own group and offset tests against the daemon (15 minutes or more)
 	tests/clients/run --build $(BUILD) librdkafka-tests librdkafka-tests-848
 
 FUZZ_SECONDS ?= 60
@@ -321,38 +322,38 @@ lint-quick: conf/penstock.properties.check
 conf/penstock.properties.check: $(BUILD)/penstockd $(BUILD)/penstock
 	@conf/man/reference.py --check $(BUILD)
 	@$(BUILD)/penstockd --sample-config | cmp - conf/penstock.properties || \
-	    { echo "conf/penstock.properties is not what options.def says: make conf"; exit 1; }
+	    { echo "conf/penstock.properties does not match options.def: run make conf"; exit 1; }
 
 .PHONY: conf
-conf: $(BUILD)/penstockd $(BUILD)/penstock ## regenerate conf/penstock.properties and the references of options and commands
+conf: $(BUILD)/penstockd $(BUILD)/penstock ## regenerate conf/penstock.properties and the option and command references
 	conf/man/reference.py $(BUILD)
 	$(BUILD)/penstockd --sample-config > conf/penstock.properties
 
-lint: lint-quick generated ## layers, headers that compile alone, clang-format, cppcheck, shellcheck, ruff
+lint: lint-quick generated ## check layers, module cycles and self-contained headers; run clang-format, cppcheck, shellcheck and ruff
 	tests/lint/headers.sh "$(CC)" "$(GEN)"
 	tests/lint/format.sh
 	tests/lint/cppcheck.sh "$(GEN)"
 	tests/lint/scripts.sh $(BUILD)
 
-format: ## lay out all sources as .clang-format says
+format: ## format all C sources with clang-format
 	git ls-files '*.c' '*.h' | xargs clang-format -i
 
-# For editors and clangd.  A dry run prints every compiler command; the first prerequisite makes the generated headers.
+# For editors and clangd. A dry run prints every compiler command. The `generated` prerequisite creates the headers that clangd needs.
 compile_commands.json: generated FORCE ## write the compilation database for editors
 	$(Q)$(MAKE) --no-print-directory -nB V=1 all unit-bins | conf/compile_commands.py >$@
 
-# A plain `make demo` uses every core; with -j it uses what -j says.
+# A plain `make demo` builds on every core. An explicit -j overrides that.
 demo: ## start a broker, produce a file, consume it back, stop
 	$(Q)$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) $(BUILD)/penstockd $(BUILD)/penstock
 	tests/demo.sh $(BUILD)
 
-# What root has built stays with the owner of the tree, who builds here again without sudo.
+# Files that `sudo make install` built are handed to the owner of the tree, so that the next build needs no sudo.
 install: all ## install below $(DESTDIR)$(PREFIX): programs, library, manuals, completion, unit file
 	@find $(BUILD) -user root -exec chown -h --reference=Makefile {} + 2>/dev/null || true
 	$(Q)$(MAKE) --no-print-directory install-files
 	$(if $(DESTDIR),,$(Q)conf/installed.sh $(LIBDIR)/libpenstock.so.$(SOVERSION) $(PREFIX)/lib/sysusers.d/penstock.conf)
 
-# What is built already, with nothing built again: for packages, and for the test of this list.
+# install-files installs without building. The packages and the installation test use it.
 BIN      = $(DESTDIR)$(PREFIX)/bin
 SBIN     = $(DESTDIR)$(PREFIX)/sbin
 LIB      = $(DESTDIR)$(LIBDIR)
@@ -365,7 +366,7 @@ install-files:
 	    $(addprefix $(DATA)/man/,man1 man3 man8) $(DATA)/bash-completion/completions $(DATA)/zsh/site-functions \
 	    $(DATA)/doc/penstock $(addprefix $(DATA)/penstock/,prometheus grafana) $(DESTDIR)$(SYSCONFDIR)/penstock
 	install -m 755 $(BUILD)/penstockd $(SBIN)/
-	ln -sf ../sbin/penstockd $(BIN)/penstockd # sbin is not in everybody's PATH
+	ln -sf ../sbin/penstockd $(BIN)/penstockd # sbin is not in every user's PATH
 	install -m 755 $(BUILD)/penstock $(BIN)/
 	install -m 644 $(CLIENT_A) $(LIB)/
 	install -m 755 $(CLIENT_SO).$(SOVERSION) $(LIB)/
@@ -388,25 +389,25 @@ install-files:
 	test -e $(DESTDIR)$(SYSCONFDIR)/penstock/penstock.properties || \
 	    install -m 644 conf/penstock.properties $(DESTDIR)$(SYSCONFDIR)/penstock/
 
-uninstall: ## remove what `make install` with the same PREFIX and DESTDIR has installed; configuration, data and the user stay
+uninstall: ## undo `make install` with the same PREFIX and DESTDIR; keeps the configuration, the data and the system user
 	rm -f $(BIN)/penstock $(BIN)/penstockd $(SBIN)/penstockd $(LIB)/libpenstock.* $(LIB)/pkgconfig/penstock.pc \
 	    $(UNIT)/penstock.service $(SYSUSERS)/penstock.conf $(DATA)/bash-completion/completions/penstock $(DATA)/bash-completion/completions/penstockd \
 	    $(DATA)/zsh/site-functions/_penstock $(foreach page,$(notdir $(MANUALS)),$(DATA)/man/man$(subst .,,$(suffix $(page)))/$(page))
 	rm -rf $(LIB)/cmake/Penstock $(DESTDIR)$(PREFIX)/include/penstock $(DATA)/doc/penstock $(DATA)/penstock
 	$(if $(DESTDIR),,ldconfig || true)
 
-# --- packages: built first, then made with nothing built again, as their tests do ---
+# --- packages: deb, rpm and image build first; the *-files targets, which the tests call, only package ---
 PACKAGES = $(BUILD)/packages
-# one date for everything: the same sources make the same packages
+# A fixed timestamp makes the packages reproducible.
 deb-files rpm-files image-files: export SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
 .PHONY: deb deb-files rpm rpm-files image image-files
-deb: all ## make Debian packages of the daemon, the library, and its headers
+deb: all ## build Debian packages of the daemon, the library and its headers
 	$(Q)$(MAKE) --no-print-directory deb-files
 
-rpm: all ## make the same as .rpm, with rpmbuild, for the system this runs on
+rpm: all ## build RPM packages for this system, with rpmbuild
 	$(Q)$(MAKE) --no-print-directory rpm-files
 
-image: $(STATIC) ## make container images for `docker load`, without Docker
+image: $(STATIC) ## build container images for `docker load`; needs no Docker
 	$(Q)$(MAKE) --no-print-directory image-files
 
 deb-files:

@@ -1,9 +1,9 @@
 #!/bin/sh
-# Installs the packages that building and testing need, on Debian and Ubuntu: deps.sh [--develop | --browser | --cluster]
+# Installs the packages needed to build and test, on Debian and Ubuntu: deps.sh [--develop | --browser | --cluster]
 #
-# --develop adds the linters, clang, and what more tests use; --browser what the console's tests use;
-# --cluster Java and Maven, for Apache Kafka's controllers.
-# Does nothing when all are there; else it needs root or sudo.
+# --develop adds the linters, clang and optional test tools. --browser adds Chromium and npm, for the console's tests.
+# --cluster adds Java and Maven, for Apache Kafka's controllers.
+# The script needs root or sudo, unless all packages are already installed.
 set -eu
 
 build='build-essential pkg-config libevent-dev libjansson-dev libssl-dev zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libpcre2-dev libxxhash-dev'
@@ -34,7 +34,7 @@ missing=
 for package in $wanted; do
     [ "$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || missing="$missing $package"
 done
-# Only the program of each PACKAGE:FILE, because Debian's package would start a server on every address.
+# Extracts only FILE from each PACKAGE:FILE, because installing the package would start a server on every address.
 programs=
 if [ "${1-}" = --develop ] && { [ "$(id -u)" = 0 ] || command -v sudo >/dev/null; }; then
     for program in prometheus:usr/bin/promtool nginx:usr/sbin/nginx; do
@@ -45,12 +45,12 @@ fi
 
 as_root=
 if [ "$(id -u)" != 0 ]; then
-    command -v sudo >/dev/null || { echo "Not root, and there is no sudo. As root: apt-get install$missing" >&2; exit 1; }
+    command -v sudo >/dev/null || { echo "sudo is not installed. Run this as root: apt-get install$missing" >&2; exit 1; }
     as_root=sudo
 fi
 echo "installing$missing$programs"
 $as_root apt-get update -qq
-# shellcheck disable=SC2086 # one word a package
+# shellcheck disable=SC2086 # each package is a separate argument
 [ -z "$missing" ] || $as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $missing
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
@@ -59,6 +59,6 @@ for program in $programs; do
     if (cd "$folder" && apt-get download -qq "$package" && dpkg-deb --fsys-tarfile "$package"_*.deb | tar -x "./$file"); then
         $as_root install -m 755 "$folder/$file" /usr/local/bin/
     else
-        echo "${file##*/} could not be installed: its test skips itself" >&2
+        echo "${file##*/} could not be installed: the test that needs it will be skipped" >&2
     fi
 done

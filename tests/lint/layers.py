@@ -72,7 +72,7 @@ LAYERS = {
     "client/cli": "the other commands",
 }
 
-# Folders that are above in LAYERS and still out of reach: (these files, may not include these, why).
+# Includes that the order of LAYERS would allow but that are forbidden: (including files, included headers, reason).
 FORBIDDEN = [
     (r"common/", r"msg/", "common knows no Kafka messages"),
     (r"broker/net/", r"(protocol|msg)/", "net knows frames, not requests"),

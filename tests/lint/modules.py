@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Finds circles: modules that need each other, so that none can be read, changed or tested alone.
+"""Finds dependency cycles between modules. A module in a cycle cannot be read, changed or tested separately.
 
-A module is a header with the .c files that define what it declares; whatever includes an X_internal.h belongs to X.
-A module needs another one when it includes its header, or calls it through an index (see below).
+A module is a header and the .c files that define its declarations. A file that includes X_internal.h belongs to module X.
+A module depends on another if it includes that module's header, or calls it through an index header (see INDEXES).
 
-Reads the sources as clang-format lays them out: what begins in the first column is at file scope.
+The parser relies on clang-format's layout: a line that starts in the first column is at file scope.
 """
 import re
 import sys
@@ -13,12 +13,12 @@ from pathlib import Path
 
 FOLDERS = ("common", "protocol", "broker", "client")
 
-# Headers that list what many modules offer: each function belongs to the module that defines it.
+# Index headers declare the functions of many modules. Each function belongs to the module that defines it.
 INDEXES = {"broker/request/handlers.h", "client/cli/core/cli.h", "client/include/penstock/penstock.h"}
 
-# Modules in several headers: a part works on the struct of the whole, which calls the part.
+# Modules that span several headers, as part: whole. The part works on the whole's struct, and the whole calls the part.
 PARTS = {
-    "broker/api/api_versions.c": "broker/api/dispatch.h",  # the table that dispatches is also the answer
+    "broker/api/api_versions.c": "broker/api/dispatch.h",  # the ApiVersions response is built from the dispatch table
     "broker/api/data/produce_outcome.h": "broker/api/data/produce.h",
     "broker/api/data/produce_round.h": "broker/api/data/produce.h",
     "broker/api/data/produce_txn.h": "broker/api/data/produce.h",
@@ -40,7 +40,7 @@ COMMENT = re.compile(r"/\*.*?\*/", re.S)
 FUNCTION = re.compile(r"^(?!static|typedef)[a-z_A-Z][^;{}()=#]*?\b(\w+)\([^;{}]*?\)[^;{}()]*?(;|\n\{)", re.M)
 VARIABLE = re.compile(r"^(?!static|typedef)(extern )?[a-z_A-Z][\w *]*?\b(\w+)(?:\[[^]]*\])*(?: =|;)", re.M)
 
-Needs = dict[str, dict[str, set[str]]]  # module -> module it needs -> the places that say so
+Needs = dict[str, dict[str, set[str]]]  # module -> dependency -> the includes and calls that cause it
 
 
 def read_sources(root: Path) -> dict[str, str]:
@@ -49,13 +49,13 @@ def read_sources(root: Path) -> dict[str, str]:
 
 
 def names_at_file_scope(text: str, defined: bool) -> set[str]:
-    """The functions and variables that a source defines, or that a header declares."""
+    """Returns the functions and variables that a source file defines (defined=True) or that a header declares."""
     functions = {m[1] for m in FUNCTION.finditer(text) if (m[2] != ";") == defined}
     return functions | {m[2] for m in VARIABLE.finditer(text) if (m[1] is None) == defined}
 
 
 class Modules:
-    """Which file belongs to which module; a module goes by the name of one of its files."""
+    """Maps files to modules. A module is named after one of its files."""
 
     def __init__(self, sources: dict[str, str]) -> None:
         self.sources = sources
@@ -75,7 +75,7 @@ class Modules:
             self._join(part, whole)
 
     def _join_with_header(self, file: str, defines: set[str]) -> None:
-        """The header of the same name, else the one of which the file defines most."""
+        """Joins a source file to the header of the same name, or else to the header that declares most of its definitions."""
         headers = Counter(self.declared_in[name] for name in sorted(defines) if self.declared_in[name] not in INDEXES)
         same_name = file[:-2] + ".h"
         if headers:
@@ -113,19 +113,19 @@ def reachable(needs: Needs, start: str) -> set[str]:
     return seen
 
 
-def circles(needs: Needs) -> set[frozenset[str]]:
-    """Sets of modules each of which needs all others of its set, directly or not."""
+def cycles(needs: Needs) -> set[frozenset[str]]:
+    """Returns the sets of modules in which each module depends on all the others, directly or indirectly."""
     reached = {module: reachable(needs, module) for module in needs}
     sets = {frozenset(other for other in reached[module] if module in reached.get(other, ())) for module in needs}
-    return {circle for circle in sets if len(circle) > 1}
+    return {cycle for cycle in sets if len(cycle) > 1}
 
 
 def main() -> int:
     needs = Modules(read_sources(Path(__file__).parents[2])).needs()
-    found = sorted(map(sorted, circles(needs)))
-    for circle in found:
-        print(f"a circle of {len(circle)} modules (see tests/lint/modules.py):")
-        for place in sorted(place for module in circle for other in circle if other != module for place in needs[module].get(other, ())):
+    found = sorted(map(sorted, cycles(needs)))
+    for cycle in found:
+        print(f"a cycle of {len(cycle)} modules (see tests/lint/modules.py):")
+        for place in sorted(place for module in cycle for other in cycle if other != module for place in needs[module].get(other, ())):
             print("   ", place)
     return 1 if found else 0
 

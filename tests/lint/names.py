@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""Names that tell where they are: no static function of the programs shares its name with one in another file.
+"""Checks that no two source files define a static function of the same name. Tests are not checked.
 
-A profile or a backtrace that says `answer` says nothing, and `break answer` stops in seven places. Add the noun: fetch_answer."""
+A name such as `respond` says nothing in a profile or a backtrace, and `break respond` would stop in several places.
+Add a noun to the name: fetch_respond."""
 import collections
 import pathlib
 import re
@@ -19,7 +20,7 @@ def main() -> int:
             found[name].append(str(path.relative_to(ROOT)))
     shared = {name: paths for name, paths in found.items() if len(paths) > 1}
     for name, paths in sorted(shared.items()):
-        print("%s is in %s" % (name, ", ".join(paths)))
+        print("static function %s is defined in more than one file: %s" % (name, ", ".join(paths)))
     return 1 if shared else 0
 
 
