@@ -1,22 +1,22 @@
-"""Groups at work, made of requests that are encoded before the clock runs."""
+"""Consumer group workloads. Pipelined requests are encoded before the measurement starts."""
 import select, struct, time
 
 from consumer_protocol import ConsumerClient, Member
 from groups import GroupClient, array, string
 
 CONNECTIONS = 16
-FRAMES_AHEAD = 200  # of one connection, sent before their answers are read
+FRAMES_AHEAD = 200  # per connection: requests that are sent before any response is read
 SESSION_MS = 1800000
 
 
 class Pipe:
-    """Many requests over several connections at once; answers are only counted."""
+    """Pipelines requests over several connections. Responses are counted, not parsed."""
 
     def __init__(self, port):
         self.clients = [GroupClient(port, 60) for _ in range(CONNECTIONS)]
 
     def push(self, requests):
-        """requests: (key, version, body).  Returns the seconds it took."""
+        """Sends a list of (API key, version, body). Returns the elapsed seconds."""
         waiting = {}
         share = (len(requests) + CONNECTIONS - 1) // CONNECTIONS
         for i, client in enumerate(self.clients):
@@ -62,7 +62,7 @@ def commit(group, topic, partitions, offset):
 
 
 def classic_heartbeats(client, count):
-    """One of each member; groups of one need not wait for others to join."""
+    """Returns one Heartbeat request per member. Each member has its own group, so that no join waits for other members."""
     requests = []
     for i in range(count):
         group = "heartbeats-%d" % i
@@ -72,17 +72,17 @@ def classic_heartbeats(client, count):
     return requests
 
 
-class ClassicCrowd:
-    """A classic group, a connection for each member.  The first one leads."""
+class ClassicGroup:
+    """A classic group with one connection per member. The first member is the group leader."""
 
     def __init__(self, port, group, topic, size, partitions):
         self.group, self.watcher = group, GroupClient(port, 60)
         self.topic, self.partitions = topic, partitions
         self.clients = [GroupClient(port, 60) for _ in range(size)]
         self.ids = [""] * size
-        self.ids = [self.answer(c.call(11, 4, self.join_body(i)))[4] for i, c in enumerate(self.clients)]
-        self.answer(self.clients[0].call(11, 4, self.join_body(0)))
-        self.sync(self.join(1))  # the group waits for every id it has handed out
+        self.ids = [self.parse_join(c.call(11, 4, self.join_body(i)))[4] for i, c in enumerate(self.clients)]
+        self.parse_join(self.clients[0].call(11, 4, self.join_body(0)))
+        self.sync(self.join(1))  # the rebalance waits for every member ID that the coordinator has issued
 
     def close(self):
         for client in [self.watcher, *self.clients]:
@@ -94,22 +94,22 @@ class ClassicCrowd:
             array([string("range") + struct.pack(">i", len(subscription)) + subscription])
 
     @staticmethod
-    def answer(r):
-        """(error, generation, protocol, leader, member)"""
+    def parse_join(r):
+        """Parses a JoinGroup response into (error, generation, protocol, leader, member ID)."""
         r.take("i")
         return (*r.take("hi"), r.string(), r.string(), r.string())
 
     def join(self, first):
-        """`first` causes the rebalance: until then the others would be told that nothing has changed."""
+        """Member `first` starts the rebalance. The others wait for that, or their JoinGroup would return the current generation."""
         self.clients[first].send(11, 4, self.join_body(first))
         while self.watcher.describe_group(self.group)[1] != "PreparingRebalance":
             time.sleep(0.001)
         for i, client in enumerate(self.clients):
             if i != first:
                 client.send(11, 4, self.join_body(i))
-        answers = [self.answer(client.receive()[1]) for client in self.clients]
-        assert {(a[0], a[1], a[3]) for a in answers} == {(0, answers[0][1], self.ids[0])}, answers
-        return answers[0][1]
+        responses = [self.parse_join(client.receive()[1]) for client in self.clients]
+        assert {(a[0], a[1], a[3]) for a in responses} == {(0, responses[0][1], self.ids[0])}, responses
+        return responses[0][1]
 
     def rebalance(self):
         self.sync(self.join(0))
@@ -128,18 +128,18 @@ class ClassicCrowd:
             assert r.take("ih")[1] == 0 and r.bytes()
 
 
-class ModernCrowd:
-    """A group of the consumer protocol; its members share a connection."""
+class ConsumerGroup:
+    """A group that uses the consumer protocol (KIP-848). Its members share one connection."""
 
     def __init__(self, port, group, topic, partitions):
         self.client, self.group, self.topic, self.partitions, self.members = ConsumerClient(port), group, topic, partitions, []
         self.client.topic_ids(topic)
 
     def beat(self, member):
-        """True: it heard something new."""
+        """Sends a heartbeat. Returns True if the member's epoch or assignment changed."""
         before = member.epoch, member.partitions()
-        answer = member.beat()
-        assert answer["error"] == 0, answer
+        response = member.beat()
+        assert response["error"] == 0, response
         return before != (member.epoch, member.partitions())
 
     def settle(self):

@@ -1,7 +1,7 @@
 import java.io.*;
 import java.security.KeyStore;
 
-/** Writes two-keys.p12, whose keys have another password than the store.  Run by make.sh. */
+/** Writes two-keys.p12, whose key password differs from the store password.  Run by make.sh. */
 public class KeyPassword {
     public static void main(String[] arguments) throws Exception {
         char[] ofStore = "store-secret".toCharArray(), ofKey = "key-secret".toCharArray();

@@ -1,13 +1,13 @@
 #!/bin/sh
-# Makes the stores in this folder anew, with the JDK's keytool and with OpenSSL; each time with other keys.
-# The password of every store is "store-secret"; other passwords are said where they are used.
+# Regenerates the stores in this folder with the JDK's keytool and OpenSSL. Every run creates new keys.
+# The password of every store is "store-secret". Other passwords are given where they are used.
 set -eu
 cd "$(dirname "$0")"
 work=$(mktemp -d)
 trap 'rm -r "$work"' EXIT
 rm -f ./*.jks ./*.jceks ./*.p12 ./*.pem
 
-# keytool's own words are of no use, its errors are
+# Runs keytool, and shows its output only if it fails.
 tool() {
     keytool -J-Duser.language=en "$@" >"$work/said" 2>&1 || { cat "$work/said"; exit 1; }
 }
@@ -34,7 +34,7 @@ for name in ec rsa; do
     done
 done
 
-# key stores: JKS with a password of its own for the key; PKCS12 as keytool writes it today, and as before 2021
+# key stores: JKS with a separate key password; PKCS12 in keytool's current format and in its format before 2021
 cp "$work/ec.jks" ec-key.jks
 cp "$work/rsa.jks" rsa-key.jks
 p12="-srckeystore $work/ec.jks -srcstorepass store-secret -srckeypass key-secret -srcalias broker -deststoretype PKCS12
@@ -44,7 +44,7 @@ tool -importkeystore $p12 -destkeystore ec-key.p12
 # shellcheck disable=SC2086
 tool -J-Dkeystore.pkcs12.legacy -importkeystore $p12 -destkeystore ec-key-old.p12
 
-# JCEKS with two keys; PKCS12 with a password of its own for the key, which keytool cannot write
+# JCEKS with two keys; PKCS12 with a separate key password, which keytool cannot write
 for name in ec rsa; do
     # shellcheck disable=SC2086
     tool -importkeystore -srckeystore $name-key.jks -srcstorepass store-secret -srckeypass key-secret -srcalias broker \
@@ -60,11 +60,11 @@ for type in JKS PKCS12; do
             -keystore "trust.$([ $type = JKS ] && echo jks || echo p12)"
     done
 done
-# Java finds nothing in this one
+# Java finds no trusted certificate in this store
 openssl pkcs12 -export -nokeys -in "$work/ec-ca.pem" -passout pass:store-secret -out trust-openssl.p12
 
 # PEM: the forms in which OpenSSL writes keys; encrypted ones have the password key-secret
-openssl pkcs12 -in ec-key.p12 -passin pass:store-secret -nodes -out ec-key.pem # attributes between, key last or first
+openssl pkcs12 -in ec-key.p12 -passin pass:store-secret -nodes -out ec-key.pem # has bag attributes between the PEM blocks; the key may be first or last
 openssl pkey -in ec-key.pem -out "$work/ec-pkcs8.pem"
 openssl ec -in ec-key.pem -out ec-sec1.pem 2>/dev/null
 openssl pkcs12 -in "$work/rsa-ca.p12" -passin pass:store-secret -nodes -nocerts -out "$work/rsa.pem"
