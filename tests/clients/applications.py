@@ -1,4 +1,4 @@
-"""Kafka Streams and Kafka Connect on a daemon of ours, while their processes come and are killed: see README.md."""
+"""Runs Kafka Streams and Kafka Connect against the daemon, and starts and kills their processes. See README.md."""
 import json, os, signal, subprocess, time, urllib.request
 
 import penstock
@@ -10,7 +10,7 @@ SECONDS = 180
 
 
 class Processes:
-    """Several of one program; `with` ends those that are left."""
+    """Several processes of one program. Leaving the `with` block kills the remaining ones."""
 
     def __init__(self, suite):
         self.suite, self.running = suite, []
@@ -34,26 +34,26 @@ class Processes:
         self.running.remove(process)
 
     def wait_for(self, condition, what):
-        def is_so():
-            time.sleep(0.2)  # the question may cost a process, and these programs need the machine
+        def check():
+            time.sleep(0.2)  # a check may start a process, and the JVMs need the CPU
             if any(process.poll() is not None for process in self.running):
-                raise Failure("a process has ended: " + tail(self.suite.log))
+                raise Failure("a process has exited: " + tail(self.suite.log))
             return condition()
-        wait_for(is_so, what, SECONDS)
+        wait_for(check, what, SECONDS)
 
 
 # ---- Kafka Streams ----
 
 def counts(suite, broker):
-    """{digit: count}, as the last of them were written."""
+    """Returns the latest count of each digit."""
     lines = suite.output([os.path.join(penstock.BUILD, "penstock"), "consume", "-b", "127.0.0.1:%d" % broker.port, "-t",
                           "counts", "-o", "beginning", "-e"]).decode().splitlines()
     return {digit: int(count) for digit, count in map(str.split, lines)}
 
 
 def count_numbers(suite, guarantee):
-    """What a killed instance had counted is restored from its changelog by another; nothing is left out, and with
-    exactly_once_v2 nothing is counted twice."""
+    """Another instance restores a killed instance's counts from the changelog. No number is lost, and with
+    exactly_once_v2 no number is counted twice."""
     broker = suite.broker(guarantee, ["group.initial.rebalance.delay.ms=500"]).start()
     client = broker.client()
     assert client.create_topic("numbers", 4)[0] == 0 and client.create_topic("counts")[0] == 0
@@ -116,7 +116,7 @@ plugin.discovery=service_load
 
 
 def configure(port, name, **settings):
-    """True when the worker at the port has taken the connector; it refuses while its group rebalances."""
+    """Returns True if the worker accepted the connector. A worker refuses while its group rebalances."""
     request = urllib.request.Request("http://127.0.0.1:%d/connectors/%s/config" % (port, name), method="PUT",
                                      data=json.dumps(dict(settings, name=name)).encode(),
                                      headers={"Content-Type": "application/json"})
@@ -128,7 +128,7 @@ def configure(port, name, **settings):
 
 
 def copy_lines(suite):
-    """Lines go from a file through a topic into another, and none is left out when a worker is killed."""
+    """Copies lines from a file through a topic to another file. No line may be lost when a worker is killed."""
     broker = suite.broker("connect", ["group.initial.rebalance.delay.ms=0"]).start()
     source, sink = os.path.join(suite.scratch, "source"), os.path.join(suite.scratch, "sink")
     sent = set()

@@ -1,4 +1,4 @@
-"""Apache Kafka and Penstock side by side: the same questions, and the same calls of Kafka's own tools."""
+"""Compares Apache Kafka and Penstock: their responses to the same requests, and the output of Kafka's own tools."""
 import concurrent.futures, gzip, json, os, re, subprocess, sys, tempfile
 
 from install import INSTALL, Failure, java
@@ -18,24 +18,24 @@ def differ(what, lines):
 
 
 def answers(suite):
-    """The record that test_responses.py uses is what Kafka says today, and Penstock says the same."""
+    """Checks that the recording which test_responses.py uses still matches Kafka, and that Penstock responds the same way."""
     INSTALL["java"]()
     kafka, broker = Kafka(os.path.join(suite.scratch, "kafka")), suite.broker()
     found = {}
 
-    def ask(name, server):
+    def collect(name, server):
         found[name] = questions.answers(server.start().port)
 
     def recorded():
         with gzip.open(RECORD) as f:
             record = json.load(f)
-        differ("answers are not as recorded", questions.changes(record, found["Kafka"]))
+        differ("responses differ from the recording", questions.changes(record, found["Kafka"]))
 
     try:
-        if suite.test("Apache Kafka answers", ask, "Kafka", kafka):
-            suite.test("the record is up to date", recorded)
-            if suite.test("Penstock answers", ask, "Penstock", broker):
-                suite.test("as Apache Kafka does",
+        if suite.test("Apache Kafka responds", collect, "Kafka", kafka):
+            suite.test("the recording is up to date", recorded)
+            if suite.test("Penstock responds", collect, "Penstock", broker):
+                suite.test("the responses match Apache Kafka's",
                            lambda: differ("differences", questions.compare(found["Kafka"], found["Penstock"])))
                 suite.test("the daemon stops cleanly", broker.stop)
     finally:
@@ -65,7 +65,7 @@ TOOLS = {"topics": "org.apache.kafka.tools.TopicCommand", "configs": "kafka.admi
 CALLS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "tool_calls.txt")
 
 def calls(address, dirs):
-    """Each call as a list: class and arguments."""
+    """Returns each call as [line of tool_calls.txt, class, arguments...]."""
     partitions = lambda *items: {"version": 1, "partitions": [dict(zip(("topic", "partition", "replicas", "log_dirs"), item))
                                                               for item in items]}
     files = {
@@ -94,7 +94,7 @@ def calls(address, dirs):
 
 
 def run_tools(address, dirs, log):
-    """[line, exit status, output] of each call."""
+    """Returns [line, exit status, normalized output] for each call."""
     wanted = calls(address, dirs)
     with open(log, "ab") as errors:
         process = subprocess.run(java("Tools", address), stdout=subprocess.PIPE, stderr=errors, timeout=900,
@@ -104,30 +104,30 @@ def run_tools(address, dirs, log):
         end = process.stdout.index(b"\n", at)
         status, length = map(int, process.stdout[at:end].split())
         at = end + 1 + length
-        found.append([call[0], status, plain_output(call[0], process.stdout[end + 1:at].decode(), dirs)])
+        found.append([call[0], status, normalize_output(call[0], process.stdout[end + 1:at].decode(), dirs)])
     return found
 
 
-# What is everybody's own: addresses, ids, times, speed, the order of sets.
-OWN = [(r"127\.0\.0\.1[: ]\d+", "<address>"), (r"(TopicId: |Cluster ID: |ClusterId: +)\S+", r"\1<id>"),
-       (r"\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b", "<uuid>"), (r"(?<!\S)(?!A{22})[\w-]{22}(?!\S)", "<id>"),
-       (r"console-consumer-\d+ *", "<console> "), (r"\b1\d{12}\b", "<time>"), (r"(Valid \w+ are: |Option combination ).*", r"\1<set>"),
-       (r"(Configs: )(.*)", lambda match: match[1] + ",".join(sorted(match[2].split(","))))]
-OWN_OF = {"quorum": (r'"endpoints": \[.*?\]|\b\d+\b *', "<own>"), "transactions": (r"^\d+ *\t", "<id>"),
-          "features": (r"(FinalizedVersionLevel:|Epoch:|from) +\S+ *", r"\1 <own> "),
-          "producer-perf": (r"\d[-\d.: ]*", "<number>"), "consumer-perf": (r"\d[-\d.: ]*", "<number>")}
-# Where an exception comes from, answers that come after the tool has ended, and what is about things not served.
-LEFT_OUT = (r"\s+(at |\.\.\. \d+ more)|.*producer_send_success|.*partitions_assigned.*\[\]|  (share|streams)\.|"
-            r"Feature: (?!metadata.version|group.version)")
+# Output that differs from run to run: addresses, IDs, times, speeds and the order of sets.
+VARYING = [(r"127\.0\.0\.1[: ]\d+", "<address>"), (r"(TopicId: |Cluster ID: |ClusterId: +)\S+", r"\1<id>"),
+           (r"\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b", "<uuid>"), (r"(?<!\S)(?!A{22})[\w-]{22}(?!\S)", "<id>"),
+           (r"console-consumer-\d+ *", "<console> "), (r"\b1\d{12}\b", "<time>"), (r"(Valid \w+ are: |Option combination ).*", r"\1<set>"),
+           (r"(Configs: )(.*)", lambda match: match[1] + ",".join(sorted(match[2].split(","))))]
+VARYING_BY_TOOL = {"quorum": (r'"endpoints": \[.*?\]|\b\d+\b *', "<own>"), "transactions": (r"^\d+ *\t", "<id>"),
+                   "features": (r"(FinalizedVersionLevel:|Epoch:|from) +\S+ *", r"\1 <own> "),
+                   "producer-perf": (r"\d[-\d.: ]*", "<number>"), "consumer-perf": (r"\d[-\d.: ]*", "<number>")}
+# Ignored lines: stack traces, callbacks that race with the tool's exit, and features that Penstock does not support.
+IGNORED_LINES = (r"\s+(at |\.\.\. \d+ more)|.*producer_send_success|.*partitions_assigned.*\[\]|  (share|streams)\.|"
+                 r"Feature: (?!metadata.version|group.version)")
 
 
-def plain_output(line, text, dirs):
-    """Without what is everybody's own, in one order."""
+def normalize_output(line, text, dirs):
+    """Returns the output as sorted lines, with placeholders for the parts that differ from run to run."""
     for folder in dirs:
         text = text.replace(folder, "<dir>")
-    for pattern, name in OWN + [OWN_OF[word] for word in line.split()[:1] if word in OWN_OF]:
+    for pattern, name in VARYING + [VARYING_BY_TOOL[word] for word in line.split()[:1] if word in VARYING_BY_TOOL]:
         text = re.sub(pattern, name, text, flags=re.M)
-    lines = [part for part in text.splitlines() if not re.match(LEFT_OUT, part)]
+    lines = [part for part in text.splitlines() if not re.match(IGNORED_LINES, part)]
     if line.startswith("log-dirs"):
         lines = [part for found in lines for part in re.findall(r'"partition":.*?}', found) or [found[:40]]]
     if line.startswith("console"):
@@ -136,7 +136,7 @@ def plain_output(line, text, dirs):
 
 
 def tools(suite):
-    """Kafka's own tools print the same, whichever of the two they talk to."""
+    """Kafka's own tools must print the same output for both brokers."""
     INSTALL["java"]()
     kafka, broker = Kafka(os.path.join(suite.scratch, "kafka"), dirs=2), suite.broker()
     dirs = [broker.dir + "0", broker.dir + "1"]
@@ -169,7 +169,7 @@ def write_record(name, found):
 
 
 def record():
-    """Writes the records anew: python3 tests/clients/comparisons.py FOLDER"""
+    """Records Kafka's responses in tests/vectors again: python3 tests/clients/comparisons.py FOLDER"""
     INSTALL["java"]()
     kafka = Kafka(os.path.join(sys.argv[1], "answers")).start()
     try:

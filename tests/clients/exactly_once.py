@@ -1,4 +1,4 @@
-"""Programs that copy a topic in transactions, and are killed while they do: see README.md."""
+"""Runs programs that copy a topic in transactions, and kills them while they copy. See README.md."""
 import os, subprocess, sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -45,21 +45,21 @@ class Copying:
         return all(offsets["from", p][0] == self.client.list_offset("from", -1, p)[2] for p in range(PARTITIONS))
 
     def finish(self):
-        """A program ends when nothing has come for a while; on a busy machine that may be too early."""
+        """Runs the program until the copy is complete. It exits after some idle time, which may be too early on a busy machine."""
         for _ in range(5):
             self.start()
             if self.process.wait(SECONDS) != 0:
-                raise Failure("the program ended with %d: %s" % (self.process.returncode, tail(self.suite.log)))
+                raise Failure("the program exited with %d: %s" % (self.process.returncode, tail(self.suite.log)))
             if self.is_done():
                 return
-        raise Failure("the group has not come to the end")
+        raise Failure("the group has not committed the end offsets")
 
     def check(self):
         for partition in range(PARTITIONS):
             sent = self.client.read_all("from", partition)
             found = read_committed(self.client, "to", partition)
             if found != sent:
-                raise Failure("partition %d: %d sent, %d copied, %d of them different" % (
+                raise Failure("partition %d: %d sent, %d copied, %d of them distinct" % (
                     partition, len(sent), len(found), len(set(found))))
 
 
@@ -87,7 +87,7 @@ def suite_of(install, program, protocols=("classic", "consumer")):
     def run_suite(suite):
         INSTALL[install]()
         for protocol in protocols:
-            suite.test("every message is copied once, whoever is killed (%s)" % protocol, copy, suite, program, protocol)
+            suite.test("every message is copied once although the client and the broker are killed (%s)" % protocol, copy, suite, program, protocol)
     return run_suite
 
 

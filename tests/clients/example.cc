@@ -1,4 +1,5 @@
-// The public header in C++: compiles with -Wpedantic, links, and an unreachable broker gives an error, not a hang.
+// Checks the public header in C++: it compiles with -Wpedantic and links, and an unreachable broker causes
+// an error, not a hang.
 #include <penstock/penstock.h>
 
 #include <cstdio>

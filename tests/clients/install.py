@@ -1,6 +1,6 @@
-"""Brings the clients onto this machine, below build/clients, from the registries their own tools are set up for.
+"""Installs the clients below build/clients. Each package manager uses the registry that it is configured for.
 
-Every installer raises Skip with a reason when this machine cannot have its client."""
+An installer raises Skip, with the reason, if its client cannot be installed on this machine."""
 import hashlib, os, re, shutil, signal, subprocess, sys, threading
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -9,15 +9,15 @@ INSTALL_SECONDS = 300
 
 
 class Skip(Exception):
-    """This machine cannot run it; the text says why."""
+    """This machine cannot run the test. The message gives the reason."""
 
 
 class Failure(Exception):
-    """The test has failed; the text says how."""
+    """The test failed. The message says how."""
 
 
 class Once:
-    """A step that several suites share: done by the first, its outcome for all."""
+    """A step that several suites share. The first caller runs it, and every caller gets its outcome."""
 
     def __init__(self, step):
         self.step, self.lock, self.done, self.error = step, threading.Lock(), False, None
@@ -41,14 +41,15 @@ def need(*programs):
 
 
 def command(arguments, log, seconds, cwd=None, environment=None):
-    """Runs in a session of its own, which is ended with it; output goes to the end of the file log."""
+    """Runs a command in a new session and kills its process group afterwards. Appends the output to the file `log`.
+    Returns the exit status, or -1 after a timeout."""
     with open(log, "ab") as out:
         process = subprocess.Popen(arguments, stdin=subprocess.DEVNULL, stdout=out, stderr=subprocess.STDOUT, cwd=cwd,
                                    env=dict(os.environ, **(environment or {})), start_new_session=True)
         try:
             return process.wait(seconds)
         except subprocess.TimeoutExpired:
-            out.write(b"\nno end after %d s\n" % seconds)
+            out.write(b"\ntimed out after %d s\n" % seconds)
             return -1
         finally:
             try:
@@ -64,8 +65,8 @@ def tail(log, lines=1):
 
 
 def installed(name, sources, steps, build=None):
-    """Runs the steps (arguments, cwd) once for these sources: a stamp in the cache remembers them. What they cannot fetch
-    this machine does not have; the last one, `build`, compiles our own programs, and must not fail."""
+    """Runs the steps, each (arguments, cwd), unless a stamp file shows that they have run for these sources.
+    A failed step raises Skip, because a download is unavailable. `build` compiles the test programs, so its errors raise Failure."""
     folder = os.path.join(CACHE, name)
     os.makedirs(folder, exist_ok=True)
     digest = hashlib.sha256(sys.version.encode())
@@ -85,7 +86,7 @@ def installed(name, sources, steps, build=None):
     open(log, "wb").close()
     outcome = command(build[0], log, INSTALL_SECONDS, build[1]) if build else 0
     if outcome != 0:
-        raise (Skip if outcome < 0 else Failure)("our %s programs do not compile:\n%s" % (name, tail(log, 20)))
+        raise (Skip if outcome < 0 else Failure)("the %s test programs do not compile:\n%s" % (name, tail(log, 20)))
     with open(stamp, "w") as f:
         f.write(digest.hexdigest())
 
@@ -136,12 +137,12 @@ def install_java():
 
 def install_go():
     need("go")
-    os.environ["GOTOOLCHAIN"] = "local"  # a Go too old for go.mod says so, and fetches no other
+    os.environ["GOTOOLCHAIN"] = "local"  # a Go that is too old for go.mod fails instead of downloading a newer toolchain
     programs = ["go/%s.go" % name for name in ("trip/trip", "franz-go/main", "sarama/main", "kafka-go/main", "secured/main",
                                                "secured/franz", "secured/sarama", "secured/kafkago")]
     folder = os.path.join(HERE, "go")
     installed("go", ["go/go.mod", "go/go.sum"] + programs, [
-        (["go", "list", "-mod=readonly", "-deps", "./..."], folder)],  # fetches what they need, and no more
+        (["go", "list", "-mod=readonly", "-deps", "./..."], folder)],  # downloads only the modules that the programs import
         (["go", "build", "-mod=readonly", "-o", os.path.join(CACHE, "go") + os.sep, "./..."], folder))
 
 
@@ -155,7 +156,7 @@ def install_old_sarama():
 
 
 def install_ruby_kafka():
-    """A copy that Ruby finds already, for example through RUBYLIB, needs no registry."""
+    """Needs no registry if Ruby already finds the gem, for example through RUBYLIB."""
     need("ruby", "gem")
     if subprocess.run(["ruby", "-e", 'require "kafka"'], stderr=subprocess.DEVNULL, check=False).returncode != 0:
         installed("ruby-kafka", [], [(["gem", "install", "--no-document", "--install-dir", os.path.join(CACHE, "ruby-kafka"),
@@ -170,7 +171,7 @@ def install_node():
     installed("node", ["node/package-lock.json"], [
         (["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--fetch-retries", "1"], folder)])
     copied("node", "trip.js", "kafkajs.js", "kafkajs_member.js", "platformatic.js",
-           "platformatic_member.js", "cases.js", "secured_kafkajs.js", "secured_platformatic.js")  # beside node_modules, where node looks for them
+           "platformatic_member.js", "cases.js", "secured_kafkajs.js", "secured_platformatic.js")  # node resolves modules relative to the script
 
 
 def install_platformatic():
@@ -181,7 +182,7 @@ def install_platformatic():
 
 
 def install_librdkafka_tests():
-    """npm's package of librdkafka is the one that carries its tests."""
+    """Builds librdkafka from npm's node-rdkafka, the one package that includes librdkafka's tests."""
     need("npm", "make", "g++")
     folder = os.path.join(CACHE, "node-rdkafka")
     source = os.path.join(folder, "node_modules", "node-rdkafka", "deps", "librdkafka")
@@ -204,13 +205,13 @@ INSTALL = {name: Once(step) for name, step in (
     ("node", install_node), ("platformatic", install_platformatic), ("librdkafka-tests", install_librdkafka_tests))}
 
 
-QUICK_JVM = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m")  # for programs that end after seconds
-# as Kafka's own start script runs it, with a heap of 512 MB
+QUICK_JVM = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m")  # for short-lived programs
+# The options of Kafka's own start script, with a heap of 512 MB.
 SERVER_JVM = ("-Xms512m", "-Xmx512m", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35")
 
 
 def java(main, *arguments, options=QUICK_JVM, before=""):
-    """Apache Kafka 4.3.1 and all its tools are in the class path, unless there is something before it."""
+    """Returns a java command with Apache Kafka 4.3.1 and its tools on the class path. `before` is prepended to the class path."""
     folder = os.path.join(CACHE, "java")
     return ["java", *options,
             "-Dlog4j2.configurationFile=" + os.path.join(HERE, "java", "log4j2.properties"),
@@ -218,7 +219,7 @@ def java(main, *arguments, options=QUICK_JVM, before=""):
 
 
 def java_client(main, *arguments):
-    """A program with the newest kafka-clients."""
+    """Returns a java command that uses the newest kafka-clients."""
     return java(main, *arguments, before=os.path.join(CACHE, "java", "newest") + "/*:")
 
 

@@ -1,4 +1,4 @@
-"""Apache Kafka itself, one node of broker and controller, from the class path that install.py fetches."""
+"""Runs Apache Kafka as a single node, both broker and controller, from the class path that install.py downloads."""
 import os, random, signal, socket, subprocess, time
 
 from install import QUICK_JVM, Failure, java, tail
@@ -21,7 +21,7 @@ START_SECONDS = 120
 
 
 def free_ports(count):
-    """Ports below those the kernel hands out by itself, so that no connection takes them in between."""
+    """Returns free ports below the ephemeral range, so that no outgoing connection takes one before it is bound."""
     found = []
     while len(found) < count:
         port = random.randrange(12000, 30000)
@@ -36,10 +36,10 @@ def free_ports(count):
 
 
 class Kafka:
-    """With the interface of penstock.Broker, as far as comparisons need it."""
+    """Implements the part of penstock.Broker's interface that the comparisons need."""
 
     def __init__(self, folder, settings=(), dirs=1, data=None, jvm=QUICK_JVM):
-        """data: a directory with a cluster in it, of node 1; without it there is a new one in `folder`."""
+        """`data` is an existing data directory of node 1. Without it, a new cluster is formatted in `folder`."""
         self.folder, self.log, self.process = folder, os.path.join(folder, "kafka.log"), None
         self.formatted = data is not None
         self.dirs = [data] if self.formatted else [os.path.join(folder, "data%d" % i) for i in range(dirs)]
@@ -52,7 +52,7 @@ class Kafka:
             f.writelines(setting + "\n" for setting in settings)
 
     def format(self):
-        """min.insync.replicas is a plain broker setting only without eligible leader replicas."""
+        """Disables eligible leader replicas, because min.insync.replicas is an ordinary broker setting only without them."""
         with open(self.log, "ab") as out:
             if not self.formatted and subprocess.run(java("kafka.tools.StorageTool", "format", "-t", "comparisonsAAAAAAAAAAA", "-c", self.config,
                                                           "--feature", "eligible.leader.replicas.version=0"),
@@ -65,14 +65,14 @@ class Kafka:
         with open(self.log, "ab") as out:
             self.process = subprocess.Popen(java("kafka.Kafka", self.config, options=self.jvm), stdin=subprocess.DEVNULL, stdout=out, stderr=out)
         end = time.monotonic() + START_SECONDS
-        while not self.answers():
+        while not self.responds():
             if self.process.poll() is not None or time.monotonic() > end:
                 self.stop()
                 raise Failure("Kafka does not start: " + tail(self.log))
             time.sleep(0.1)
         return self
 
-    def answers(self):
+    def responds(self):
         try:
             with socket.create_connection(("127.0.0.1", self.port), 1) as s:
                 s.sendall(bytes.fromhex("0000000e00120000000000010004") + b"ping")
@@ -81,13 +81,13 @@ class Kafka:
             return False
 
     def stop(self):
-        """What it holds is thrown away: no need to wait for a clean end."""
+        """Kills Kafka. Unlike stop_cleanly(), this does not wait for a controlled shutdown."""
         if self.process:
             self.process.kill()
             self.process.wait()
 
     def stop_cleanly(self):
         if self.process.poll() is not None:
-            raise Failure("Kafka has ended: " + tail(self.log))
+            raise Failure("Kafka has exited: " + tail(self.log))
         self.process.send_signal(signal.SIGTERM)
         self.process.wait(START_SECONDS)

@@ -54,7 +54,7 @@ static unsigned digit(char c)
     const char *found = c ? strchr(digits, c) : NULL;
 
     if (!found)
-        die("no hexadecimal digit: %c", c);
+        die("not a hexadecimal digit: %c", c);
     return (unsigned)(found - digits);
 }
 
@@ -138,7 +138,7 @@ static void on_delivery(rd_kafka_t *client, const rd_kafka_message_t *message, v
     check(message->err, "delivery");
 }
 
-/* settings: name, value, ..., NULL */
+/* `settings` is a NULL-terminated list of alternating names and values. */
 static rd_kafka_t *start(rd_kafka_type_t type, const char *bootstrap, const char *const *settings)
 {
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
@@ -170,7 +170,7 @@ static void create_topic(rd_kafka_t *client, const char *topic)
     rd_kafka_CreateTopics(client, &new_topic, 1, NULL, queue);
     event = rd_kafka_queue_poll(queue, TIMEOUT_MS);
     if (!event)
-        die("create topic: no answer");
+        die("create topic: no response");
     check(rd_kafka_event_error(event), "create topic");
     results = rd_kafka_CreateTopics_result_topics(rd_kafka_event_CreateTopics_result(event), &count);
     if (count != 1)
@@ -291,7 +291,7 @@ static void consume(const struct plan *plan, const char *topic, const char *run)
     rd_kafka_destroy(client);
 }
 
-/* Numbers 0 .. count - 1, through whatever is between us and the broker. */
+/* Produces the numbers 0 .. count - 1 in order. `bootstrap` is the resetting proxy. */
 static void send_ordered(const char *bootstrap, const char *topic, int count, const char *idempotence)
 {
     const char *const settings[] = {"enable.idempotence",

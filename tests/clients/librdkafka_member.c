@@ -1,4 +1,4 @@
-/* A member of a group with librdkafka: see README.md. */
+/* A group member that uses librdkafka: see README.md. */
 #include <librdkafka/rdkafka.h>
 #include <signal.h>
 #include <stdio.h>
@@ -21,7 +21,8 @@ static void check(int failed, const char *what)
     exit(1);
 }
 
-/* protocol: classic or cooperative; instance: the member's own name, - without one. */
+/* `protocol` is "classic" or "cooperative". `instance` is the group.instance.id, or "-" for a dynamic member.
+ */
 static rd_kafka_t *start(const char *bootstrap, const char *group, const char *protocol, const char *instance)
 {
     int is_static = strcmp(instance, "-") != 0;
@@ -57,7 +58,7 @@ static rd_kafka_t *start(const char *bootstrap, const char *group, const char *p
     return client;
 }
 
-/* Reads what is there; what is committed must be known to have been read. */
+/* Reads the available records, and flushes them to `out` before it commits their offsets. */
 static void consume(rd_kafka_t *client, FILE *out)
 {
     int read = 0;
@@ -74,7 +75,7 @@ static void consume(rd_kafka_t *client, FILE *out)
     if (read == 0)
         return;
     fflush(out);
-    if (rd_kafka_commit(client, NULL, 0)) /* the group rebalances: somebody reads these again */
+    if (rd_kafka_commit(client, NULL, 0)) /* after the rebalance, the next owner reads them again */
         printf("commit refused\n");
 }
 
@@ -86,7 +87,7 @@ int main(int argc, char **argv)
 
     check(argc < 7, "usage: member BOOTSTRAP TOPIC GROUP OUT PROTOCOL INSTANCE");
     out = fopen(argv[4], "w");
-    check(!out, "the output cannot be written");
+    check(!out, "cannot open the output file");
     signal(SIGTERM, stop);
     client = start(argv[1], argv[3], argv[5], argv[6]);
     rd_kafka_topic_partition_list_add(topics, argv[2], RD_KAFKA_PARTITION_UA);

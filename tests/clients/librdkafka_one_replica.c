@@ -1,5 +1,5 @@
-/* Loaded before librdkafka: its tests want three replicas for some of their topics, and there is one node.
- * Everything else of such a request stays as it is. */
+/* An LD_PRELOAD shim that lowers the replication factor of new topics to 1. librdkafka's tests request
+ * three replicas for some topics, but there is only one broker. The rest of the request is unchanged. */
 #include <dlfcn.h>
 #include <stddef.h>
 

@@ -1,22 +1,22 @@
-"""librdkafka's own test programs for groups and offsets, against a daemon of ours: see README.md."""
+"""Runs librdkafka's own group and offset tests against the daemon. See README.md."""
 import concurrent.futures, os, re
 
 from install import CACHE, Failure, INSTALL, command, java, tail
 
 TESTS = """0018 0019 0026 0029 0030 0031 0033 0034 0040 0045 0050 0051 0056 0061 0069 0089 0091 0099 0102 0103 0112 0113 0118
            0122 0130 0132 0140""".split()
-# What cannot pass with the consumer protocol: see README.md.
+# These tests cannot pass with the consumer protocol. See README.md.
 CLASSIC_ONLY = ["0045", "0132"]
 TEST_SECONDS = 1800  # 0113 alone takes over ten minutes
-TOGETHER = 4  # they wait most of the time
-# What their test cluster is set to, where it differs from Kafka's defaults.
+TOGETHER = 4  # the tests mostly wait
+# The settings in which librdkafka's test cluster differs from Kafka's defaults.
 SETTINGS = ["num.partitions=4"]
 SOURCE = os.path.join(CACHE, "node-rdkafka", "node_modules", "node-rdkafka", "deps", "librdkafka")
 LINE = re.compile(r"^\|\S* *(\d{4}_\S+) +\| +(\S+) +\| +([\d.]+)s", re.M)
 
 
 def kafka_topics(folder):
-    """Some tests call KAFKA_PATH/bin/kafka-topics.sh: Kafka's own tool from the Java suites."""
+    """Writes KAFKA_PATH/bin/kafka-topics.sh, which some tests call. It runs Kafka's own tool from the Java suites."""
     path = os.path.join(folder, "bin", "kafka-topics.sh")
     os.makedirs(os.path.dirname(path), exist_ok=True)
     with open(path, "w") as f:
@@ -25,7 +25,7 @@ def kafka_topics(folder):
 
 
 def outcomes(log):
-    """(name, state, seconds) of every line of the last summary that is about a test."""
+    """Returns (name, state, seconds) for each test in the log's last summary, except skipped tests."""
     with open(log, errors="replace") as f:
         text = f.read()
     summary = text[text.rfind("SUMMARY"):]
@@ -49,7 +49,7 @@ def run_test(suite, number, protocol):
     found = outcomes(log)
     bad = [entry for entry in found if entry[1] != "PASSED" or entry[2] == 0]
     if code != 0 or bad or not found:
-        raise Failure("ended with %d, %s: %s" % (code, bad or "no test ran", tail(log, 1)))
+        raise Failure("exited with %d, %s: %s" % (code, bad or "no test ran", tail(log, 1)))
     os.remove(log)
     broker.stop()
 

@@ -1,4 +1,4 @@
-"""Members of a group that come, leave and are killed while messages arrive: see README.md."""
+"""Group members join, leave and are killed while messages are produced. See README.md."""
 import json, os, signal, subprocess, sys, threading, time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -9,17 +9,17 @@ import penstock
 from penstock import Closed, batch, wait_for
 
 PARTITIONS, SECONDS = 6, 120
-STATIC_SESSION_MS = 120000  # how long members with names of their own are waited for; the members know it too
+STATIC_SESSION_MS = 120000  # the session timeout of static members; the member programs use the same value
 
 
-# with the consumer protocol the broker decides what members of the classic one say themselves
+# In the consumer protocol, the broker sets the timeouts that classic members choose themselves.
 SETTINGS = ["group.initial.rebalance.delay.ms=500", "group.consumer.min.session.timeout.ms=6000",
             "group.consumer.session.timeout.ms=6000", "group.consumer.min.heartbeat.interval.ms=500",
             "group.consumer.heartbeat.interval.ms=500"]
 
 
-class Persistent:
-    """Does one thing again and again, with a new connection whenever the broker has been away."""
+class Poller:
+    """Calls step() in a loop on its own thread, and reconnects after a broker restart."""
 
     def __init__(self, port):
         self.port, self.client, self.stopping = port, ConsumerClient(port), False
@@ -36,26 +36,26 @@ class Persistent:
                 time.sleep(0.05)
 
 
-class Source(Persistent):
-    """Numbers from 0 on, each to the next partition, until it is told to end."""
+class Source(Poller):
+    """Produces the numbers from 0 up, round-robin over the partitions, until it is stopped."""
 
     def __init__(self, port, topic):
-        self.topic, self.count, self.ends, self.is_sure = topic, 0, [0] * PARTITIONS, True
+        self.topic, self.count, self.ends, self.is_confirmed = topic, 0, [0] * PARTITIONS, True
         super().__init__(port)
 
     def step(self):
         partition = self.count % PARTITIONS
-        if not self.is_sure:  # the answer to the last one was lost: did it arrive?
+        if not self.is_confirmed:  # the last response was lost, so check whether the record was appended
             end = self.client.list_offset(self.topic, -1, partition)
             assert end[0] == 0 and end[2] - self.ends[partition] in (0, 1), (end, self.ends)
-            self.is_sure = True
+            self.is_confirmed = True
             if end[2] > self.ends[partition]:
                 self.has_sent(partition)
                 return
-        self.is_sure = False
+        self.is_confirmed = False
         error, offset = self.client.produce(self.topic, batch([b"%d" % self.count]), partition)
         assert error == 0 and offset == self.ends[partition], (error, offset)
-        self.is_sure = True
+        self.is_confirmed = True
         self.has_sent(partition)
         time.sleep(0.002)
 
@@ -68,8 +68,8 @@ class Source(Persistent):
         self.thread.join()
 
 
-class Watcher(Persistent):
-    """Looks at the committed offsets all the time: they must not go back."""
+class Watcher(Poller):
+    """Polls the committed offsets, which must never decrease."""
 
     def __init__(self, port, group, topic):
         self.group, self.topic, self.offsets, self.failure = group, topic, [0] * PARTITIONS, None
@@ -91,12 +91,12 @@ class Watcher(Persistent):
 
 
 class Members:
-    def __init__(self, suite, story, broker, topic, group):
-        self.suite, self.story, self.running, self.files = suite, story, [], []
+    def __init__(self, suite, scenario, broker, topic, group):
+        self.suite, self.scenario, self.running, self.files = suite, scenario, [], []
         self.arguments = ["127.0.0.1:%d" % broker.port, topic, group]
 
     def start(self, program, protocol, instance="-"):
-        out = os.path.join(self.suite.scratch, "%s-member-%d" % (self.story, len(self.files)))
+        out = os.path.join(self.suite.scratch, "%s-member-%d" % (self.scenario, len(self.files)))
         log = open(self.suite.log, "ab")
         process = subprocess.Popen(program(*self.arguments, out, protocol, instance), stdin=subprocess.DEVNULL, stdout=log,
                                    stderr=log, cwd=self.suite.scratch)
@@ -110,13 +110,13 @@ class Members:
         wait_for(lambda: process.poll() is not None or os.path.exists(out) and os.path.getsize(out),
                  "messages of a new member", SECONDS)
         if process.poll() is not None:
-            raise Failure("a member ended with %d" % process.returncode)
+            raise Failure("a member exited with %d" % process.returncode)
 
     def stop(self, started):
         started[0].send_signal(signal.SIGTERM)
         code = started[0].wait(SECONDS)
         if code not in (0, -signal.SIGTERM, 128 + signal.SIGTERM):
-            raise Failure("a member that was asked to leave ended with %d" % code)
+            raise Failure("a member that was asked to leave exited with %d" % code)
         self.running.remove(started[0])
 
     def kill(self, started):
@@ -128,13 +128,13 @@ class Members:
         found = set()
         for out in self.files:
             with open(out) as f:
-                # the last line of a killed member may be cut: it was not committed then
+                # A killed member's last line may be incomplete. In that case its offset was not committed.
                 found.update(int(line.split()[2]) for line in f if line.endswith("\n"))
         return found
 
 
-class Story:
-    """A group `workers` that reads numbers while they are sent; `with` ends whatever is left of it."""
+class Scenario:
+    """The group `workers` consumes numbers while they are produced. Leaving the `with` block kills the remaining members."""
 
     def __init__(self, suite, name, settings=()):
         self.suite, self.broker = suite, suite.broker("group-" + name, SETTINGS + list(settings)).start()
@@ -161,8 +161,8 @@ class Story:
         self.members.wait_for_messages(member)
         return member
 
-    def goes_on(self, what):
-        """What has been sent by now is read and committed."""
+    def wait_for_commits(self, what):
+        """Waits until the group has committed everything that was produced before this call."""
         self.watcher.wait_for(list(self.source.ends), what)
 
     def restart(self, end):
@@ -171,8 +171,8 @@ class Story:
         self.client = ConsumerClient(self.broker.port)
 
     def assignment(self):
-        """How often partitions were distributed, and {instance: partitions}; None before each has its share."""
-        time.sleep(0.1)  # asked again and again, and each time by a process
+        """Returns (group epoch or number of rebalances, {instance ID: partitions}), or None until each member has two partitions."""
+        time.sleep(0.1)  # the caller polls, and each call starts a process
         output = self.suite.output([os.path.join(penstock.BUILD, "penstock"), "groups", "members", "workers", "-J", "-b",
                                     "127.0.0.1:%d" % self.broker.port]).decode()
         members = [json.loads(line) for line in output.splitlines()]
@@ -192,74 +192,74 @@ class Story:
             self.members.stop(member)
         lost = set(range(self.source.count)) - self.members.numbers()
         if lost or self.watcher.failure:
-            raise Failure(self.watcher.failure or "%d of %d messages were read by nobody: %s" % (
+            raise Failure(self.watcher.failure or "%d of %d messages were not consumed: %s" % (
                 len(lost), self.source.count, sorted(lost)[:10]))
 
     def is_over(self):
         return self.client.describe_group("workers")[1] != "Stable"
 
 
-def come_and_go(suite, program, protocol):
-    with Story(suite, protocol) as story:
-        first, second, third = [story.members.start(program, protocol) for _ in range(3)]
+def join_and_leave(suite, program, protocol):
+    with Scenario(suite, protocol) as scenario:
+        first, second, third = [scenario.members.start(program, protocol) for _ in range(3)]
         for member in (first, second, third):
-            story.members.wait_for_messages(member)
-        story.members.stop(first)
-        story.goes_on("after one has left")
-        story.members.kill(second)
-        story.goes_on("after one was killed")
-        story.end(third, story.join(program, protocol))
-        wait_for(story.is_over, "the end of the group", SECONDS)
-    story.broker.stop()
+            scenario.members.wait_for_messages(member)
+        scenario.members.stop(first)
+        scenario.wait_for_commits("after one has left")
+        scenario.members.kill(second)
+        scenario.wait_for_commits("after one was killed")
+        scenario.end(third, scenario.join(program, protocol))
+        wait_for(scenario.is_over, "the end of the group", SECONDS)
+    scenario.broker.stop()
 
 
-def come_back(suite, program, protocol):
-    """Members with names of their own: who comes back within the session finds its partitions, and the others keep theirs.
+def rejoin_static(suite, program, protocol):
+    """A static member that rejoins within its session timeout gets its partitions back, and the other members keep theirs.
 
-    Nor does the group rebalance, unless a member asks for it: other people's may, as when a new process that leads the group
-    learns of the topic (kafka-python, now and then)."""
+    The group does not rebalance unless a member requests it. Only libpenstock is checked for that: other clients may request
+    a rebalance, as kafka-python sometimes does when a restarted group leader first learns of the topic."""
     settings = ["group.consumer.%ssession.timeout.ms=%d" % (prefix, STATIC_SESSION_MS) for prefix in ("", "max.")]
-    with Story(suite, "static-" + protocol, settings) as story:
-        members = {name: story.members.start(program, protocol, name) for name in ("one", "two", "three")}
+    with Scenario(suite, "static-" + protocol, settings) as scenario:
+        members = {name: scenario.members.start(program, protocol, name) for name in ("one", "two", "three")}
         for member in members.values():
-            story.members.wait_for_messages(member)
-        before = wait_for(story.assignment, "two partitions for everybody", SECONDS)
-        # the consumer protocol lets a member that was killed come back only when its session has ended
-        ends = {"one": story.members.stop, **({} if protocol == "consumer" else {"two": story.members.kill})}
+            scenario.members.wait_for_messages(member)
+        before = wait_for(scenario.assignment, "two partitions for each member", SECONDS)
+        # In the consumer protocol, a killed member can rejoin only after its session has expired.
+        ends = {"one": scenario.members.stop, **({} if protocol == "consumer" else {"two": scenario.members.kill})}
         for name, end in ends.items():
             end(members[name])
-            members[name] = story.join(program, protocol, name)
-            story.goes_on("after one has come back")
-            now = wait_for(story.assignment, "two partitions for everybody again", SECONDS)
+            members[name] = scenario.join(program, protocol, name)
+            scenario.wait_for_commits("after one has come back")
+            now = wait_for(scenario.assignment, "two partitions for each member again", SECONDS)
             if now[1] != before[1] or (program is penstock_member and now != before):
                 raise Failure("the group was at %s, and is at %s after %s came back" % (before, now, name))
-        story.end(*members.values())
-    story.broker.stop()
+        scenario.end(*members.values())
+    scenario.broker.stop()
 
 
 def from_classic_to_consumer_and_back(suite, java_member, python_member):
-    """Members are replaced one by one, and the broker is killed and stopped in between."""
-    with Story(suite, "mixture") as story:
-        kind = lambda: "classic" if story.client.describe("workers")[0]["error"] else "consumer"
-        old = [story.join(java_member, "classic"), story.join(python_member, "classic")]
+    """Replaces the members one by one. In between, the broker is killed once and stopped once."""
+    with Scenario(suite, "mixture") as scenario:
+        kind = lambda: "classic" if scenario.client.describe("workers")[0]["error"] else "consumer"
+        old = [scenario.join(java_member, "classic"), scenario.join(python_member, "classic")]
         assert kind() == "classic"
-        new = [story.join(java_member, "consumer")]
+        new = [scenario.join(java_member, "consumer")]
         assert kind() == "consumer"
-        story.members.stop(old.pop(0))
-        story.restart(story.broker.kill)
-        story.goes_on("after the broker was killed")
-        new.append(story.join(python_member, "consumer"))
-        story.restart(story.broker.stop)
-        story.goes_on("after the broker was stopped")
-        story.members.kill(old.pop())
-        story.goes_on("with new members only")
-        old.append(story.join(java_member, "classic"))
+        scenario.members.stop(old.pop(0))
+        scenario.restart(scenario.broker.kill)
+        scenario.wait_for_commits("after the broker was killed")
+        new.append(scenario.join(python_member, "consumer"))
+        scenario.restart(scenario.broker.stop)
+        scenario.wait_for_commits("after the broker was stopped")
+        scenario.members.kill(old.pop())
+        scenario.wait_for_commits("with new members only")
+        old.append(scenario.join(java_member, "classic"))
         for member in new:
-            story.members.stop(member)
-        story.goes_on("with old members again")
+            scenario.members.stop(member)
+        scenario.wait_for_commits("with old members again")
         assert kind() == "classic"
-        story.end(*old)
-    story.broker.stop()
+        scenario.end(*old)
+    scenario.broker.stop()
 
 
 def mixture(suite):
@@ -270,19 +270,19 @@ def mixture(suite):
 
 
 def group_of(install, program, protocols=("classic",), static=()):
-    """protocols, and those of them in which its members can have names of their own"""
+    """Returns a suite that tests dynamic members with each of `protocols`, and static members with each of `static`."""
     def run_suite(suite):
         if install:
             INSTALL[install]()
         for protocol in protocols:
-            suite.test("members come, leave and are killed (%s)" % protocol, come_and_go, suite, program, protocol)
+            suite.test("members join, leave and are killed (%s)" % protocol, join_and_leave, suite, program, protocol)
         for protocol in static:
-            suite.test("static members come back (%s)" % protocol, come_back, suite, program, protocol)
+            suite.test("static members rejoin (%s)" % protocol, rejoin_static, suite, program, protocol)
     return run_suite
 
 
 def penstock_member(bootstrap, topic, group, out, protocol, instance):
-    """The command line prints to its standard output, and flushes before it commits."""
+    """Runs `penstock consume`, which prints to standard output and flushes it before each commit."""
     settings = {"classic": ["group.protocol=classic"], "consumer": ["group.protocol=consumer"],
                 "cooperative": ["group.protocol=classic", "partition.assignment.strategy=cooperative-sticky"]}[protocol]
     settings += ["session.timeout.ms=6000"] if instance == "-" else \

@@ -1,4 +1,4 @@
-"""Members of one group that nobody wrote for each other: kafka-clients, librdkafka (kcat) and libpenstock (through the
+"""Puts different clients into one group: kafka-clients, librdkafka (through kcat) and libpenstock (through the
 command line)."""
 import json, os, shutil, signal, subprocess, time
 
@@ -15,8 +15,8 @@ STRATEGIES = {
 }
 
 
-class Party:
-    """A topic, a group, and whoever is in it."""
+class MixedGroup:
+    """A topic, a group of the same name, and the group's members."""
 
     def __init__(self, suite, address, name, protocol, settings):
         self.suite, self.address, self.name = suite, address, name
@@ -29,7 +29,7 @@ class Party:
         return self.suite.output([self.program, *arguments, "-b", self.address], stdin)
 
     def join(self, command, has_file=False):
-        """Its records go to a file: by itself, or what it prints."""
+        """Starts a member. With has_file it writes its records to a file itself; otherwise its standard output goes to that file."""
         path = os.path.join(self.suite.scratch, "%s-%d" % (self.name, len(self.files)))
         self.files.append(path)
         with open(path, "wb") as out, open(self.suite.log, "ab") as log:
@@ -63,17 +63,17 @@ class Party:
         while time.monotonic() < end:
             for member in self.members:
                 if member.poll() is not None:
-                    raise Failure("a member ended with %d, see the log" % member.returncode)
+                    raise Failure("a member exited with %d, see the log" % member.returncode)
             if condition():
                 return
             time.sleep(0.05)
         raise Failure("waited %d s for: %s" % (SECONDS, what))
 
-    def is_shared(self):
-        """Each partition has one owner, and nobody has two more than somebody else."""
+    def is_balanced(self):
+        """Returns True if each partition has exactly one owner, and the members' partition counts differ by at most one."""
         try:
             lines = self.run("groups", "members", self.name, "-J").splitlines()
-        except Failure:  # nobody has joined yet
+        except Failure:  # no member has joined yet
             return False
         owned = [[p["partition"] for p in json.loads(line)["partitions"]] for line in lines]
         counts = [len(partitions) for partitions in owned]
@@ -94,33 +94,33 @@ class Party:
 
 
 def share(suite, address, name, protocol, settings, has_kcat=False):
-    """Ours leads first, then another's; each reads what the others have written."""
-    party = Party(suite, address, name, protocol, settings)
+    """libpenstock leads the group first, then another client does, so each must parse the other's subscriptions and assignments."""
+    group = MixedGroup(suite, address, name, protocol, settings)
     try:
-        first = party.join_ours()
-        party.wait(party.is_shared, "one member")
-        party.join_java()
-        party.wait(party.is_shared, "ours and Java's")
-        party.join_ours()
-        party.wait(party.is_shared, "two of ours and Java's")
-        party.leave(first)
-        party.wait(party.is_shared, "Java's and ours")
-        party.join_ours()
-        party.wait(party.is_shared, "Java's and two of ours")
+        first = group.join_ours()
+        group.wait(group.is_balanced, "one member")
+        group.join_java()
+        group.wait(group.is_balanced, "libpenstock and Java")
+        group.join_ours()
+        group.wait(group.is_balanced, "two libpenstock members and Java")
+        group.leave(first)
+        group.wait(group.is_balanced, "Java and libpenstock")
+        group.join_ours()
+        group.wait(group.is_balanced, "Java and two libpenstock members")
         if has_kcat:
-            party.join_kcat()
-            party.wait(party.is_shared, "these and librdkafka's")
+            group.join_kcat()
+            group.wait(group.is_balanced, "Java, libpenstock and librdkafka")
         wanted = {"%s-%d" % (name, i) for i in range(RECORDS)}
-        party.run("produce", "-t", name, "-X", "batch.size=500", stdin="".join(value + "\n" for value in wanted).encode())
-        party.wait(lambda: party.seen() >= wanted, "every record")
+        group.run("produce", "-t", name, "-X", "batch.size=500", stdin="".join(value + "\n" for value in wanted).encode())
+        group.wait(lambda: group.seen() >= wanted, "every record")
     finally:
-        party.close()
+        group.close()
 
 
 def mixed_groups(suite, address):
     INSTALL["java"]()
     for strategy in STRATEGIES:
-        has_kcat = strategy != "sticky" and shutil.which("kcat") is not None  # librdkafka has no eager sticky one
+        has_kcat = strategy != "sticky" and shutil.which("kcat") is not None  # librdkafka has no eager sticky assignor
         suite.test("%s, shared with Java%s" % (strategy, " and librdkafka" if has_kcat else ""), share, suite, address,
                    "mixed-" + strategy, "classic",
                    {"partition.assignment.strategy": strategy, "heartbeat.interval.ms": "200"}, has_kcat)

@@ -1,9 +1,9 @@
-"""A TCP proxy that resets connections in the middle of their load.
+"""A TCP proxy that resets connections under load.
 
-Every connection gets a number of bytes it may send (drawn from a seed, so runs are alike). Then it is cut in one of two
-ways, in turn: in the middle of a request, so that the broker sees half of it; or when the broker has answered one, with
-the answer dropped, so that the client must send again what is already written. After `most` cuts the proxy lets
-everything through, so that a load always ends."""
+Each connection may send a random number of bytes, from a fixed seed so that runs are repeatable. The proxy then resets it,
+alternating between two ways. Either it forwards only part of a request. Or it forwards the request and drops the response,
+so that the client must resend records that the broker has already written. After `most` resets the proxy forwards
+everything, so that the load always finishes."""
 
 import random, select, socket, struct, threading
 
@@ -15,7 +15,7 @@ class ResettingProxy:
         self.random = random.Random(seed)
         self.least_bytes, self.most_bytes, self.most = least_bytes, most_bytes, most
         self.lock = threading.Lock()
-        self.in_request = self.in_answer = 0
+        self.in_request = self.in_response = 0
         self.target = None
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.port = self.listener.getsockname()[1]
@@ -36,16 +36,16 @@ class ResettingProxy:
                 return
             threading.Thread(target=self.carry, args=(client,), daemon=True).start()
 
-    def take_cut(self):
-        """'request', 'answer', or None when there were enough cuts."""
+    def next_reset(self):
+        """Returns where to reset the next connection: 'request', 'response', or None after `most` resets."""
         with self.lock:
-            if self.in_request + self.in_answer >= self.most:
+            if self.in_request + self.in_response >= self.most:
                 return None
-            if self.in_request <= self.in_answer:
+            if self.in_request <= self.in_response:
                 self.in_request += 1
                 return "request"
-            self.in_answer += 1
-            return "answer"
+            self.in_response += 1
+            return "response"
 
     def carry(self, client):
         with self.lock:
@@ -53,19 +53,19 @@ class ResettingProxy:
         broker = socket.create_connection(self.target)
         try:
             self.pump(client, broker, left)
-        except OSError:  # one side has gone
+        except OSError:  # one side has closed its connection
             pass
         for end in (client, broker):
             end.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, RESET)
             end.close()
 
     def pump(self, client, broker, left):
-        cut = None
+        reset_at = None
         while True:
             readable = select.select([client, broker], [], [])[0]
             if broker in readable:
                 data = broker.recv(1 << 16)
-                if not data or cut == "answer":
+                if not data or reset_at == "response":
                     return
                 client.sendall(data)
             if client in readable:
@@ -73,9 +73,9 @@ class ResettingProxy:
                 if not data:
                     return
                 left -= len(data)
-                if left <= 0 and cut is None:
-                    cut = self.take_cut()
-                    if cut == "request":
+                if left <= 0 and reset_at is None:
+                    reset_at = self.next_reset()
+                    if reset_at == "request":
                         broker.sendall(data[:len(data) // 2])
                         return
                 broker.sendall(data)

@@ -1,17 +1,17 @@
-"""Other people's clients and Apache Kafka's tools at a daemon with every kind of listener and an authorizer: see README.md."""
+"""Runs other projects' clients and Kafka's tools against a daemon with all four security protocols and ACLs. See README.md."""
 import base64, concurrent.futures, json, os, re, subprocess, time
 
 import penstock
 from install import INSTALL, Failure, go, java, java_client, need, node, python
 
-PASSWORD = "changeit"  # everybody's, and that of the key stores
-USERS = ["alice", "writer", "stranger"]  # may do everything with the topic, only write, nothing
+PASSWORD = "changeit"  # for all users and all key stores
+USERS = ["alice", "writer", "stranger"]  # alice may produce and consume, writer may only produce, stranger has no ACLs
 KAFKA = "org.apache.kafka.common.security."
 UNSECURED = KAFKA + "oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler"
 CLIENT_SECONDS = 100
 
 MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"]
-CLIENTS = {  # what is installed for it, its program, and the mechanisms it has
+CLIENTS = {  # name: (installer, program, supported SASL mechanisms)
     "kafka-python": ("python", lambda *arguments: python("secured_kafka_python.py", *arguments), MECHANISMS),
     "confluent-kafka": ("python", lambda *arguments: python("secured_confluent.py", *arguments), MECHANISMS),
     "aiokafka": ("python", lambda *arguments: python("secured_aiokafka.py", *arguments), MECHANISMS),
@@ -23,20 +23,20 @@ CLIENTS = {  # what is installed for it, its program, and the mechanisms it has
     "platformatic": ("platformatic", lambda *arguments: node("secured_platformatic.js", *arguments), MECHANISMS),
 }
 
-# They do not ask what a refused token is answered with, and end at the next request: the broker closes the connection.
+# These clients ignore the error response to a rejected token. They fail on their next request, and the broker closes the connection.
 TOKEN_REFUSED = {"aiokafka": "Unable to bootstrap", "kafkajs": "Closed connection",
                  "platformatic": "Request is not valid given the current SASL state"}
 
 
 def token(user, lasts_s=3600):
-    """Without a signature, as Kafka's own handlers make and take them for tests."""
+    """Returns an unsigned JWT, as used by Kafka's unsecured OAUTHBEARER handlers for tests."""
     part = lambda claims: base64.urlsafe_b64encode(json.dumps(claims).encode()).decode().rstrip("=")
     now_s = int(time.time())
     return "%s.%s." % (part({"alg": "none"}), part({"sub": user, "iat": now_s - 7200, "exp": now_s + lasts_s}))
 
 
 class Certificates:
-    """Everybody's, by `penstock certs`; alice's and the authority's in Java's kinds of stores, too."""
+    """Certificates for the broker and all users, from `penstock certs`. make_stores() adds PKCS12 and JKS stores for alice and the CA."""
 
     def __init__(self, folder):
         self.folder = folder
@@ -82,11 +82,11 @@ def settings(certificates):
 # ---- Kafka's own tools ----
 
 def tool_calls():
-    """Who calls (the administrator, or a stranger), class and arguments, exit status, what must be printed.
-    TopicCommand takes the end of another tool in its JVM for an error: it has no status here."""
+    """Yields (user, tool class, arguments, expected exit status, pattern that the output must match).
+    TopicCommand's status is not checked, because it mistakes the exit of another tool in the same JVM for an error."""
     configs, acls, topics = "kafka.admin.ConfigCommand", "org.apache.kafka.tools.AclCommand", "org.apache.kafka.tools.TopicCommand"
     for user in USERS:
-        for mechanism in ("SCRAM-SHA-256", "SCRAM-SHA-512"):  # Kafka takes one at a time
+        for mechanism in ("SCRAM-SHA-256", "SCRAM-SHA-512"):  # Kafka accepts only one mechanism per user in a request
             yield "admin", configs, ["--alter", "--entity-type", "users", "--entity-name", user, "--add-config",
                                      "%s=[iterations=4096,password=%s]" % (mechanism, PASSWORD)], 0, r"Completed updating"
     yield "admin", configs, ["--describe", "--entity-type", "users", "--entity-name", "alice"], 0, \
@@ -114,7 +114,7 @@ def tool_calls():
 
 
 def run_tools(suite, certificates, bootstrap):
-    """All of them in one JVM, as somebody who logs in with PLAIN over TLS."""
+    """Runs all tool calls in one JVM. They authenticate with SASL/PLAIN over TLS."""
     for user in ("admin", "stranger"):
         with open(certificates(user + ".properties"), "w") as f:
             f.write("security.protocol=SASL_SSL\nssl.truststore.type=PEM\nssl.truststore.location=%s\nsasl.mechanism=PLAIN\n"
@@ -136,7 +136,7 @@ def run_tools(suite, certificates, bootstrap):
 # ---- clients ----
 
 def cases(certificates, name, mechanisms):
-    """(mechanism, user, secret, outcome): everybody gets in by each mechanism, and hears why not."""
+    """Yields (mechanism, user, secret, expected outcome): each mechanism with valid and invalid credentials, then denied operations."""
     for mechanism in mechanisms:
         has_token = mechanism == "OAUTHBEARER"
         yield mechanism, "alice", token("alice") if has_token else PASSWORD, "ok"
@@ -167,7 +167,7 @@ def run_client(suite, certificates, broker, name):
             process.kill()
             out, _ = process.communicate()
     got = out.decode().splitlines()
-    got += ["no answer"] * (len(wanted) - len(got))
+    got += ["no output"] * (len(wanted) - len(got))
     wrong = ["%s as %s: %s, not %s" % (mechanism, user, have[:300], expected)
              for (mechanism, user, _, expected), have in zip(wanted, got) if expected not in have]
     if wrong:
@@ -176,7 +176,7 @@ def run_client(suite, certificates, broker, name):
 
 
 def run_kcat(suite, broker):
-    """Without TLS: the listener SASL_PLAINTEXT. Debian's librdkafka 2.0.2 repeats its nonce with SCRAM: see README.md."""
+    """Tests the SASL_PLAINTEXT listener. Uses PLAIN, because Debian's librdkafka 2.0.2 repeats its SCRAM nonce (see README.md)."""
     need("kcat")
     kcat = lambda password, *arguments: [
         "kcat", "-b", "127.0.0.1:%d" % broker.port_of("SASL_PLAINTEXT"), "-t", "secured", "-X", "security.protocol=SASL_PLAINTEXT",
@@ -194,7 +194,7 @@ def secured(suite):
     certificates = Certificates(os.path.join(suite.scratch, "tls"))
     certificates.make_stores()
     broker = suite.broker("broker", settings(certificates)).start()
-    if suite.test("Kafka's tools: users, permissions, quotas, topics", run_tools, suite, certificates,
+    if suite.test("Kafka's tools: users, ACLs, quotas, topics", run_tools, suite, certificates,
                   "127.0.0.1:%d" % broker.port_of("SASL_SSL")):
         with concurrent.futures.ThreadPoolExecutor(3) as pool:
             running = [pool.submit(suite.test, name, run_client, suite, certificates, broker, name) for name in CLIENTS]

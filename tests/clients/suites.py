@@ -1,4 +1,4 @@
-"""What is sent, what must come back, and one function for each client: see README.md."""
+"""The test messages, the checks of what clients read back, and the table of suites. See README.md."""
 import os, random, re, shutil, struct, subprocess, sys, tempfile, time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -25,7 +25,7 @@ LARGE_BYTES = 1000 * 1000
 PROGRAM_SECONDS = 180
 
 
-# ---- what is sent ----
+# ---- test messages ----
 
 def tohex(data):
     return "-" if data is None else data.hex()
@@ -37,9 +37,9 @@ def message(timestamp, key, value, headers=()):
 
 
 def messages(has_all_nulls=True):
-    """The lines of the message file and a time between two of them. The same every time, but for the timestamps: those
-    start an hour back, 10 ms apart, because retention must not take the messages away. Without all nulls there are no
-    null headers and no message with neither key nor value, which some clients refuse to send."""
+    """Returns the lines of the message file, and a timestamp between two messages. Only the timestamps vary between calls:
+    they start an hour ago, so that retention does not delete the messages, and are 10 ms apart. If has_all_nulls is false,
+    no header value is null and no message lacks both key and value, because some clients refuse to send those."""
     draw = random.Random(20)
     start_ms = int(time.time() * 1000) - 3600 * 1000
     lines = []
@@ -60,10 +60,10 @@ def messages(has_all_nulls=True):
     return lines, start_ms + 10 * FROM_TIME_INDEX - 3
 
 
-# ---- what must come back ----
+# ---- checks ----
 
 def check_read_back(path, first, sent):
-    """What a client has read into the file must be what was sent, from index `first` to the end."""
+    """Checks that the file which a client wrote holds the sent messages from index `first` to the end."""
     if not os.path.exists(path):
         raise Failure("nothing was read back: no " + os.path.basename(path))
     with open(path) as f:
@@ -77,7 +77,7 @@ def check_read_back(path, first, sent):
 
 
 def batches(client, topic):
-    """(base offset, attributes, producer id) of every batch."""
+    """Returns (base offset, attributes, producer ID) for every batch."""
     offset, found = 0, []
     while True:
         error, high_watermark, data = client.fetch(topic, offset, 0, 4 << 20)
@@ -94,12 +94,12 @@ def batches(client, topic):
 
 
 def check_batches(broker, topic, run, is_idempotent):
-    """The codec and the idempotence that the client was asked for are in the batches on the broker."""
+    """Checks that the stored batches have the codec that the client was told to use, and a producer ID if it is idempotent."""
     client = broker.client()
     found = batches(client, topic)
     client.close()
     codecs = {attributes & 7 for _, attributes, _ in found}
-    # a client may leave a batch that does not shrink as it is
+    # A client may send a batch uncompressed if compression does not shrink it.
     if CODEC_BITS[run] not in codecs or not codecs <= {0, CODEC_BITS[run]}:
         raise Failure("the batches have codecs %s, not %d" % (sorted(codecs), CODEC_BITS[run]))
     for base, _, producer_id in found:
@@ -110,7 +110,7 @@ def check_batches(broker, topic, run, is_idempotent):
 # ---- a suite ----
 
 class Suite:
-    """One client's tests: daemons of its own, a scratch directory, a log that stays."""
+    """One client's tests, with their own daemons, scratch directory and log."""
 
     def __init__(self, name, build, logs, report):
         self.name, self.logs, self.report = name, logs, report
@@ -121,7 +121,7 @@ class Suite:
         penstock.BUILD = build
 
     def close(self):
-        """Ends what is left running; the logs stay only when something failed."""
+        """Kills the remaining daemons. Keeps the logs only if a test failed."""
         for broker in self.brokers:
             if broker.process and broker.is_alive():
                 broker.kill()
@@ -139,7 +139,7 @@ class Suite:
         return broker
 
     def test(self, name, function, *arguments):
-        """One line of the report. True when it is ok."""
+        """Runs one test and reports it in one line. Returns True if it passed."""
         started, outcome, reason = time.monotonic(), "ok", ""
         try:
             function(*arguments)
@@ -156,10 +156,10 @@ class Suite:
             f.write("$ %s\n" % " ".join(arguments))
         code = command(arguments, self.log, PROGRAM_SECONDS, self.scratch)
         if code != 0:
-            raise Failure("%s ended with %d: %s" % (os.path.basename(arguments[0]), code, tail(self.log)))
+            raise Failure("%s exited with %d: %s" % (os.path.basename(arguments[0]), code, tail(self.log)))
 
     def output(self, arguments, stdin=b""):
-        """The program's standard output; what it says on the other goes to the log."""
+        """Runs a program and returns its standard output. Its standard error goes to the log."""
         with open(self.log, "ab") as log:
             log.write(("$ %s\n" % " ".join(arguments)).encode())
             log.flush()
@@ -167,7 +167,7 @@ class Suite:
                                      timeout=PROGRAM_SECONDS)
             log.write(process.stdout[:10000] + b"\n")
         if process.returncode != 0:
-            raise Failure("%s ended with %d: %s" % (os.path.basename(arguments[0]), process.returncode, tail(self.log)))
+            raise Failure("%s exited with %d: %s" % (os.path.basename(arguments[0]), process.returncode, tail(self.log)))
         return process.stdout
 
 
@@ -178,7 +178,7 @@ def address(broker):
 # ---- round trips ----
 
 class RoundTrip:
-    """The messages through one client, once for each run, into the topics NAME-RUN of a daemon."""
+    """Sends the messages through one client, once per run, to the topics NAME-RUN of a daemon."""
 
     def __init__(self, suite, has_all_nulls=True, has_idempotence=True):
         self.suite, self.has_idempotence = suite, has_idempotence
@@ -211,7 +211,7 @@ def round_trip(program, install, has_all_nulls=True, has_idempotence=True, runs=
     def run_suite(suite):
         INSTALL[install]()
         trip = RoundTrip(suite, has_all_nulls, has_idempotence)
-        if suite.test("runs to its end", trip.program, program, "both", "out", runs):
+        if suite.test("the program succeeds", trip.program, program, "both", "out", runs):
             for run in runs:
                 suite.test(run, trip.check, "out", run)
         suite.test("the daemon stops cleanly", trip.broker.stop)
@@ -223,7 +223,7 @@ PLATFORMATIC_RUNS = [run for run in RUNS if run != "zstd"]
 
 
 def kafkajs(suite):
-    """kafkajs consumes through groups only; what it has produced is read back by librdkafka as well."""
+    """kafkajs can consume only in a group. librdkafka also reads back the messages that kafkajs produced."""
     INSTALL["node"]()
     trip = RoundTrip(suite, False)
     main = lambda *arguments: node("kafkajs.js", *arguments)
@@ -235,7 +235,7 @@ def kafkajs(suite):
     def read_with_kafkajs():
         trip.program(main, "consume", "kafkajs", KAFKAJS_RUNS)
 
-    if suite.test("produces to its end", trip.program, main, "produce", "kafkajs", KAFKAJS_RUNS):
+    if suite.test("the producer succeeds", trip.program, main, "produce", "kafkajs", KAFKAJS_RUNS):
         for run in KAFKAJS_RUNS:
             suite.test("%s, stored" % run, trip.check_stored, run)
         for reader, function in (("librdkafka", read_with_librdkafka), ("kafkajs", read_with_kafkajs)):
@@ -245,13 +245,13 @@ def kafkajs(suite):
     suite.test("the daemon stops cleanly", trip.broker.stop)
 
 
-# ---- kcat: no timestamps of its own, topics by themselves ----
+# ---- kcat: it cannot set timestamps, and it relies on auto-created topics ----
 
 KCAT_FORMAT = "%o %T %K %S [%h]\\n%k%s\\n"
 
 
 def parse_kcat(data):
-    """(offset, timestamp, key, value, headers) of every message that kcat wrote with KCAT_FORMAT."""
+    """Returns (offset, timestamp, key, value, headers) for every message that kcat printed with KCAT_FORMAT."""
     at, found = 0, []
     while at < len(data):
         end = data.index(b"]\n", at)
@@ -291,13 +291,13 @@ def kcat_run(suite, broker, run):
     consume = base + ["-C", "-q", "-e", "-f", KCAT_FORMAT, "-X", "check.crcs=true"]
     everything = parse_kcat(suite.output(consume + ["-o", "beginning"]))
     if [(entry[0], *entry[2:]) for entry in everything] != [(i, *entry) for i, entry in enumerate(expected)]:
-        raise Failure("other messages were read back than were sent")
+        raise Failure("the messages read back differ from those sent")
     if parse_kcat(suite.output(consume + ["-o", str(FROM_OFFSET)])) != everything[FROM_OFFSET:]:
-        raise Failure("other messages from offset %d" % FROM_OFFSET)
-    middle_ms = everything[102][1]  # of the second kcat
+        raise Failure("wrong messages from offset %d" % FROM_OFFSET)
+    middle_ms = everything[102][1]  # the message from the second kcat call
     later = [entry for entry in everything if entry[1] >= middle_ms]
     if len(later) == len(everything) or parse_kcat(suite.output(consume + ["-o", "s@%d" % middle_ms])) != later:
-        raise Failure("other messages from time %d" % middle_ms)
+        raise Failure("wrong messages from time %d" % middle_ms)
     check_batches(broker, topic, run, run != "plain")
 
 
@@ -391,7 +391,7 @@ def kafka_tools(suite):
 
     suite.test("TopicCommand creates, alters, lists, describes, deletes", topic_command)
     suite.test("ConfigCommand alters and describes", config_command)
-    suite.test("GetOffsetShell finds by time and ends", get_offset_shell)
+    suite.test("GetOffsetShell finds the earliest and latest offsets, and offsets by timestamp", get_offset_shell)
     suite.test("the daemon stops cleanly", broker.stop)
     suite.test("DumpLogSegments reads the log", dump_log)
     suite.test("DumpLogSegments reads the indexes", dump_indexes)
@@ -399,13 +399,13 @@ def kafka_tools(suite):
     suite.test("DumpLogSegments reads the metadata log", dump_metadata)
 
 
-# ---- connections that are reset ----
+# ---- connection resets ----
 
 RESET_MESSAGES = 20000
 
 
 def reset_run(suite, name, program, idempotence):
-    """The numbers that arrived, in their order, and the proxy they went through."""
+    """Produces numbers through the resetting proxy. Returns the numbers in the log, in order."""
     proxy = ResettingProxy(seed=22)
     broker = suite.broker(name, ["advertised.listeners=PLAINTEXT://127.0.0.1:%d" % proxy.port]).start()
     client = broker.client()
@@ -416,8 +416,8 @@ def reset_run(suite, name, program, idempotence):
     values = [int(value.split()[0]) for value in client.read_all("ordered")]
     client.close()
     broker.stop()
-    if proxy.in_request < 10 or proxy.in_answer < 10:
-        raise Failure("only %d requests and %d answers were cut" % (proxy.in_request, proxy.in_answer))
+    if proxy.in_request < 10 or proxy.in_response < 10:
+        raise Failure("the proxy interrupted only %d requests and %d responses" % (proxy.in_request, proxy.in_response))
     return values
 
 
@@ -433,7 +433,7 @@ def idempotent(suite, name, program):
 def duplicates_without(suite, name, program):
     values = reset_run(suite, name, program, "false")
     if len(values) == len(set(values)):
-        raise Failure("no duplicate: this proxy proves nothing")
+        raise Failure("no duplicates without idempotence: the proxy did not force a resend")
 
 
 def resets(suite):
@@ -450,14 +450,14 @@ def resets(suite):
     suite.test("Java, idempotent, sends each once and in order", with_java)
 
 
-# ---- our client, their broker ----
+# ---- libpenstock against Apache Kafka ----
 
 KAFKA_SETTINGS = ["auto.create.topics.enable=false", "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=5",
                   "group.consumer.min.heartbeat.interval.ms=100", "group.consumer.heartbeat.interval.ms=500"]
 
 
 def apache_kafka(suite):
-    """The tests of libpenstock and of the command line, with Apache Kafka in the place of our daemon."""
+    """Runs the tests of libpenstock and the command line against Apache Kafka instead of penstockd."""
     INSTALL["java"]()
     kafka = Kafka(os.path.join(suite.scratch, "kafka"), KAFKA_SETTINGS)
 
@@ -488,7 +488,7 @@ def mixed(suite):
     suite.test("the daemon stops cleanly", broker.stop)
 
 
-# They run Apache Kafka itself beside the daemon.
+# These suites start an Apache Kafka broker.
 KAFKA_SUITES = {
     "answers": comparisons.answers,
     "same-tools": comparisons.tools,
@@ -521,7 +521,7 @@ SUITES = {
     **exactly_once.SUITES,
 }
 
-# Too long for every run: only when named.
+# These suites run only when they are named in full, because they are slow or need extra tools.
 LONG_SUITES = {
     "librdkafka-tests": librdkafka_tests("classic"),
     "librdkafka-tests-848": librdkafka_tests("consumer"),

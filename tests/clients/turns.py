@@ -1,4 +1,4 @@
-"""One data directory in turns of Apache Kafka and Penstock, written to while either of them ends."""
+"""Apache Kafka and Penstock take turns on one data directory. Producers keep writing while each broker stops or is killed."""
 import glob, json, os, re, threading, time
 
 import penstock
@@ -8,12 +8,12 @@ from kafka_data import consumed, expected, unpack
 
 TOPIC, PARTITIONS, VALUE_BYTES = "turns", 2, 20000
 NO_LEADER = 3, 5, 6
-# what is compared must not be taken away
+# Retention and compaction must not remove the records that are compared.
 SETTINGS = ["log.retention.check.interval.ms=3600000", "log.cleaner.backoff.ms=3600000"]
 
 
 class Sender:
-    """An idempotent producer that outlives brokers: what was not acknowledged it sends again, with the same sequence."""
+    """An idempotent producer that survives broker restarts. It resends an unacknowledged record with the same sequence number."""
 
     def __init__(self, partition):
         self.partition, self.producer, self.acknowledged, self.error = partition, None, 0, None
@@ -23,14 +23,14 @@ class Sender:
         return b"%d " % sequence + b"%d" % (sequence % 10) * VALUE_BYTES
 
     def send(self, client):
-        """One record; False when the broker is gone."""
+        """Sends one record. Returns False if the connection to the broker is lost."""
         producer = self.producer + (self.acknowledged,)
         try:
             error, _ = client.produce(TOPIC, penstock.batch([self.value(self.acknowledged)], producer=producer),
                                       self.partition)
         except (penstock.Closed, OSError):
             return False
-        if error in NO_LEADER:  # Kafka's, just before it ends
+        if error in NO_LEADER:  # Kafka returns these errors while it shuts down
             time.sleep(0.05)
             return True
         if error:
@@ -39,7 +39,7 @@ class Sender:
         return True
 
     def work(self, port):
-        """Sends until the broker ends."""
+        """Starts a thread that sends until the broker exits."""
         def run():
             try:
                 client = penstock.Client(port)
@@ -64,15 +64,15 @@ def turns(suite):
     ours.dir = data
     kafka = Kafka(os.path.join(suite.scratch, "kafka"), SETTINGS, data=data)
     senders = [Sender(partition) for partition in range(PARTITIONS)]
-    records = {place: part for place, part in expected().items() if place[0] != "compacted"}
+    records = {key: part for key, part in expected().items() if key[0] != "compacted"}
 
     def check(port):
-        """What was there at first, and every acknowledged record once and in order."""
+        """Checks that the original records are intact, and that every acknowledged record is present once and in order."""
         for topic in sorted({topic for topic, _ in records}):
             got = consumed(penstock.BUILD, port, topic)
             for (name, partition), (_, _, _, lines) in records.items():
                 if name == topic and got.get(partition, []) != lines:
-                    raise Failure("%s-%d is not what it was" % (topic, partition))
+                    raise Failure("%s-%d has changed" % (topic, partition))
         got = consumed(penstock.BUILD, port, TOPIC)
         for sender in senders:
             values = [json.loads(line)[4] for line in got.get(sender.partition, [])]
@@ -95,7 +95,7 @@ def turns(suite):
                 raise sender.error
 
     def dump():
-        """Every file of every partition, after a clean stop of ours."""
+        """Checks every file of every partition with DumpLogSegments, after Penstock has stopped cleanly."""
         files = [path for path in glob.glob(os.path.join(data, "*-*", "0*.*"))
                  if os.path.getsize(path) > 0 and "__cluster_metadata" not in path]
         names = lambda *endings: ",".join(sorted(path for path in files if path.endswith(endings)))
@@ -128,6 +128,6 @@ def turns(suite):
                 ("Kafka finds everything", turn, kafka, kafka.stop)]
         for name, *call in plan:
             if not suite.test(name, *call):
-                break  # the rest would say the same
+                break  # the later steps would fail for the same reason
     finally:
         kafka.stop()

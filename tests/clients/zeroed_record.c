@@ -1,5 +1,5 @@
-/* Sends a zero-initialised record and one dated 1970, as a program that collects its signals with sigwait.
- * Prints the timestamp of each delivery, and whether the library's thread has SIGTERM blocked. */
+/* Sends a zero-initialised record and a record dated 1970. For each delivery, prints the timestamp and
+ * whether the library's thread blocks SIGTERM, which an application that uses sigwait relies on. */
 #include <penstock/penstock.h>
 #include <signal.h>
 #include <stdio.h>

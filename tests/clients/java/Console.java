@@ -17,23 +17,23 @@ import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.quota.ClientQuotaFilter;
 
 /**
- * Asks with kafka-clients what web consoles (AKHQ, kafka-ui, Kafdrop) ask when they show a cluster, and prints the answers;
- * for Tools.java, called like one of Kafka's tools: --bootstrap-server ADDRESS TOPIC GROUP...
+ * Sends the admin requests that web consoles (AKHQ, kafka-ui, Kafdrop) use to show a cluster, and prints the responses.
+ * Tools.java calls it like one of Kafka's tools: --bootstrap-server ADDRESS TOPIC GROUP...
  */
 public class Console {
-    private interface Question {
-        Object answer() throws Exception;
+    private interface Call {
+        Object run() throws Exception;
     }
 
-    private static void show(String name, Question question) throws Exception {
+    private static void show(String name, Call call) throws Exception {
         try {
-            System.out.println(name + ": " + text(question.answer()));
+            System.out.println(name + ": " + text(call.run()));
         } catch (ExecutionException e) {
             System.out.println(name + ": " + e.getCause());
         }
     }
 
-    /** Sets and maps in one order; futures, and what has accessors of this kind, by their values. */
+    /** Formats a value for comparison: sorts maps and collections, and replaces futures by their results. */
     private static String text(Object value) throws Exception {
         if (value instanceof KafkaFuture)
             return text(((KafkaFuture<?>) value).get());

@@ -14,7 +14,7 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
 public class Copier {
     static final int IDLE_POLLS = 30, ABORT_EVERY = 5;
 
-    /** After an abort: back to where the group is. */
+    /** Seeks back to the committed offsets after an abort. */
     static void rewind(KafkaConsumer<byte[], byte[]> consumer) {
         Map<TopicPartition, OffsetAndMetadata> committed = consumer.committed(consumer.assignment());
         committed.forEach((partition, offset) -> consumer.seek(partition, offset == null ? 0 : offset.offset()));

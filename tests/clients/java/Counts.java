@@ -10,7 +10,7 @@ import org.apache.kafka.streams.state.Stores;
 
 /**
  * Counts the numbers of the topic `numbers` by their last digit with Kafka Streams, and writes `DIGIT COUNT` to `counts`:
- * see ../README.md. Arguments: the broker's address, a directory of its own, settings as key=value.
+ * see ../README.md. Arguments: the broker's address, a state directory for this instance, and settings as key=value.
  */
 public class Counts {
     static StreamsBuilder topology() {

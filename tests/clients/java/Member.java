@@ -10,7 +10,7 @@ import org.apache.kafka.common.errors.RebalanceInProgressException;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.StringDeserializer;
 
-/** A member of a group with kafka-clients: see ../README.md. Settings may follow, as key=value. */
+/** A group member that uses kafka-clients: see ../README.md. Extra arguments are settings, as key=value. */
 public class Member {
     static volatile boolean stopping;
 
@@ -21,11 +21,11 @@ public class Member {
                 out.printf("%d %d %s\n", record.partition(), record.offset(), record.value());
             if (records.isEmpty())
                 continue;
-            out.flush(); // what is committed must be known to have been read
+            out.flush(); // the output must show every record whose offset is committed
             try {
                 consumer.commitSync();
             } catch (CommitFailedException | RebalanceInProgressException error) {
-                System.out.println("commit: " + error); // somebody reads these again
+                System.out.println("commit: " + error); // the partitions' next owner reads these records again
             }
         }
     }
@@ -59,6 +59,6 @@ public class Member {
             consumer.subscribe(List.of(argument[1]));
             consume(consumer, out);
         }
-        Runtime.getRuntime().halt(0); // the hook would wait for us
+        Runtime.getRuntime().halt(0); // exit() would deadlock: the shutdown hook joins this thread
     }
 }

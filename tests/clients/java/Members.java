@@ -14,9 +14,9 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 
 /**
- * Consumers that stay in their group while Kafka's tools look at it; for Tools.java, called like one of them:
+ * Keeps consumers in their group while Kafka's tools inspect it. Tools.java calls it like one of those tools:
  *
- *   --bootstrap-server ADDRESS join GROUP TOPIC CLIENT_ID [key=value ...]    returns when all is read and committed
+ *   --bootstrap-server ADDRESS join GROUP TOPIC CLIENT_ID [key=value ...]    returns once all records are read and committed
  *   --bootstrap-server ADDRESS leave GROUP
  */
 public class Members {
@@ -50,12 +50,12 @@ public class Members {
         consumer.close();
     }
 
-    /** What the coordinator says its members have is what they have committed. */
+    /** Returns true if the group is stable and every member has committed the assignment that the coordinator reports. */
     private static boolean isSettled(Admin admin, String group, List<Members> members) throws Exception {
         ConsumerGroupDescription found;
         try {
             found = admin.describeConsumerGroups(List.of(group)).all().get().get(group);
-        } catch (ExecutionException e) { // the first member has not come yet
+        } catch (ExecutionException e) { // the first member has not joined yet
             return false;
         }
         return found.groupState() == GroupState.STABLE && found.members().size() == members.size()

@@ -105,7 +105,7 @@ public class RoundTrip {
         }
     }
 
-    /** Numbers 0 .. count - 1, through whatever is between us and the broker. */
+    /** Produces the numbers 0 .. count - 1 in order. `bootstrap` is the resetting proxy. */
     static void sendOrdered(String bootstrap, String topic, int count, String idempotence) throws Exception {
         List<Future<RecordMetadata>> sent = new ArrayList<>();
         try (var producer = producer(properties(bootstrap, "enable.idempotence", idempotence, "batch.size", 4096,

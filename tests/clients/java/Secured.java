@@ -21,12 +21,12 @@ import org.apache.kafka.common.security.oauthbearer.OAuthBearerTokenCallback;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** The suite `secured` of ../README.md. Keys and authority are PEM, PKCS12 or JKS, as the file's name ends. */
+/** The suite `secured` of ../README.md. Key stores and trust stores are PEM, PKCS12 or JKS, depending on the file extension. */
 public class Secured {
     private static final String MODULES = "org.apache.kafka.common.security.";
     private static final Map<String, String> TYPES = Map.of("pem", "PEM", "p12", "PKCS12", "jks", "JKS");
 
-    /** Hands the token of the JAAS options to the client, whatever it says. */
+    /** Passes the token from the JAAS options to the client without validating it. */
     public static class Token implements AuthenticateCallbackHandler {
         private String text;
 
@@ -43,7 +43,7 @@ public class Secured {
                         public String value() { return text; }
                         public Set<String> scope() { return Set.of(); }
                         public long lifetimeMs() { return System.currentTimeMillis() + 3600000; }
-                        public String principalName() { return "whoever"; }
+                        public String principalName() { return "unused"; }
                         public Long startTimeMs() { return null; }
                     });
         }
@@ -60,18 +60,18 @@ public class Secured {
             to.put("ssl." + which + "store.password", "changeit");
     }
 
-    private static Properties settings(String authority, String bootstrap, String mechanism, String user, String secret) {
+    private static Properties settings(String caFile, String bootstrap, String mechanism, String user, String secret) {
         Properties found = new Properties();
         found.put("bootstrap.servers", bootstrap);
         found.put("max.block.ms", "30000");
         boolean hasCertificate = mechanism.equals("CERTIFICATE");
         found.put("security.protocol", hasCertificate ? "SSL" : "SASL_SSL");
         if (hasCertificate) {
-            putStore(found, "trust", authority.replaceAll("pem$", secret.substring(secret.length() - 3)));
+            putStore(found, "trust", caFile.replaceAll("pem$", secret.substring(secret.length() - 3)));
             putStore(found, "key", secret);
             return found;
         }
-        putStore(found, "trust", authority);
+        putStore(found, "trust", caFile);
         found.put("sasl.mechanism", mechanism);
         if (mechanism.equals("OAUTHBEARER")) {
             found.put("sasl.login.callback.handler.class", Token.class.getName());

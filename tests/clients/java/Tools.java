@@ -17,12 +17,13 @@ import org.apache.kafka.clients.admin.ReplicaInfo;
 import org.apache.kafka.common.utils.Exit;
 
 /**
- * Runs Kafka's own tools one after the other in one JVM, which saves its start for each. The arguments are the broker's
- * address and, where it is secured, an administrator's properties file; standard input has a line for each call: the class and its arguments, with tabs between them. For each call the
- * exit status and the number of bytes the tool has printed are written, then these bytes.
+ * Runs Kafka's own tools one after the other in one JVM, to avoid starting a JVM for each. The arguments are the broker's
+ * address and, for a secured broker, an administrator's properties file. Standard input has one line per call: the class
+ * and its arguments, separated by tabs. For each call, the output is a line with the exit status and the number of bytes
+ * that the tool printed, followed by those bytes.
  */
 public class Tools {
-    /** What every tool finds on its standard input. */
+    /** The standard input of every tool. */
     private static final String TYPED = "a:1\nb:2\nc:3\na:4\nb:5\n";
 
     private static final int CALL_MS = 60000;
@@ -71,7 +72,7 @@ public class Tools {
         Runtime.getRuntime().halt(0);
     }
 
-    /** One that does not end is left behind, with a status of its own. */
+    /** Returns the tool's exit status. A tool that runs longer than CALL_MS is abandoned, with status -1. */
     private static int run(String[] words) throws Exception {
         AtomicInteger status = new AtomicInteger(-1);
         Thread thread = new Thread(() -> status.set(call(words)));
@@ -93,8 +94,8 @@ public class Tools {
         }
     }
 
-    /** Waits until the broker knows what its controller has acknowledged and replicas are where they should be: the
-        next tool shall see what the last one did. */
+    /** Waits until the broker has applied all committed metadata and no replica is moving between directories, so that
+        the next tool sees the effects of the previous one. */
     private static void settle(Admin admin) throws Exception {
         long end = admin.describeMetadataQuorum().quorumInfo().get().highWatermark();
         while (admin.describeFeatures().featureMetadata().get().finalizedFeaturesEpoch().orElse(end) < end - 1)

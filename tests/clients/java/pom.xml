@@ -43,7 +43,7 @@
           <artifactId>maven-dependency-plugin</artifactId>
           <version>3.8.1</version>
           <configuration>
-            <!-- the newest clients, for the goal copy: they go before the others in the class path -->
+            <!-- The newest clients, for dependency:copy. They precede the other jars on the class path. -->
             <artifactItems>
               <artifactItem>
                 <groupId>org.apache.kafka</groupId>

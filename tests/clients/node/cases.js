@@ -1,8 +1,8 @@
-// What the programs of the suite `secured` on Node have in common: see ../README.md.
+// Code shared by the Node programs of the suite `secured`: see ../README.md.
 'use strict'
 const fs = require('fs')
 
-// The client's errors wrap each other, each in its own way.
+// Returns the error and all errors nested in it. Each client nests errors in a different way.
 function causes(error) {
   const found = []
   for (const left = [error]; left.length > 0;) {
@@ -14,13 +14,14 @@ function causes(error) {
   return found
 }
 
-// go({ bootstrap, sasl, tls, topic, value }, step) sends a message and reads it back; kindOf names an error's kind.
-async function answer(go, kindOf) {
-  const authority = fs.readFileSync(process.argv[2])
+// go({ bootstrap, tls, topic, value, ... }, setStep) sends a message and reads it back.
+// kindOf(error) returns 'authentication', 'authorization' or false.
+async function runCases(go, kindOf) {
+  const caCertificate = fs.readFileSync(process.argv[2])
   for (const line of fs.readFileSync(0, 'utf8').split('\n').slice(0, -1)) {
     const [bootstrap, mechanism, user, secret, topic] = line.split('\t')
     const hasCertificate = mechanism === 'CERTIFICATE'
-    const tls = { ca: [authority], ...(hasCertificate && { key: fs.readFileSync(secret), cert: fs.readFileSync(secret) }) }
+    const tls = { ca: [caCertificate], ...(hasCertificate && { key: fs.readFileSync(secret), cert: fs.readFileSync(secret) }) }
     let step = 'produce'
     try {
       const read = await go({ bootstrap, mechanism, user, secret, hasCertificate, tls, topic, value: `${user} ${mechanism}` },
@@ -34,4 +35,4 @@ async function answer(go, kindOf) {
   process.exit(0)
 }
 
-module.exports = { answer }
+module.exports = { runCases }

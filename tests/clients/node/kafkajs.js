@@ -40,7 +40,7 @@ async function produce(bootstrap, topic, run, batches) {
   await producer.disconnect()
 }
 
-// first: topic -> first offset; a promise of topic -> lines
+// `first` maps each topic to its first offset. Resolves to a map from topic to output lines.
 async function read(kafka, groupId, first, end) {
   const consumer = kafka.consumer({ groupId })
   await consumer.connect()

@@ -1,4 +1,4 @@
-// A member of a group with kafkajs: see ../README.md.
+// A group member that uses kafkajs: see ../README.md.
 'use strict'
 const fs = require('fs')
 const { Kafka, logLevel } = require('kafkajs')
@@ -10,7 +10,7 @@ async function main([bootstrap, topic, groupId, out]) {
   process.on('SIGTERM', () => consumer.disconnect().then(() => process.exit(0)))
   await consumer.connect()
   await consumer.subscribe({ topic, fromBeginning: true })
-  await consumer.run({ // commits after each batch, and the file is written by then
+  await consumer.run({ // kafkajs commits after each batch, when the records are already in the file
     eachBatch: async ({ batch, heartbeat }) => {
       fs.writeSync(file, batch.messages.map(m => `${batch.partition} ${m.offset} ${m.value}\n`).join(''))
       await heartbeat()

@@ -1,4 +1,4 @@
-// A member of a group with @platformatic/kafka: see ../README.md.
+// A group member that uses @platformatic/kafka: see ../README.md.
 'use strict'
 const fs = require('fs')
 const { Consumer } = require('@platformatic/kafka')
@@ -6,7 +6,7 @@ const { exitWith } = require('./trip.js')
 
 let isLeaving = false
 
-// Leaving closes the connections, also those on which an answer is awaited: of a join, of a fetch.
+// Leaving closes all connections, so a JoinGroup or Fetch request in flight fails. Those errors are ignored.
 function fail(error) {
   if (!isLeaving) exitWith(error)
 }
@@ -16,7 +16,7 @@ async function main([bootstrap, topic, groupId, out, groupProtocol]) {
   const consumer = new Consumer({
     clientId: 'member', groupId, groupProtocol, bootstrapBrokers: [bootstrap], sessionTimeout: 6000,
     rebalanceTimeout: 6000, heartbeatInterval: 500, maxWaitTime: 50,
-    retries: 0, // a commit tried again in the next generation would go back
+    retries: 0, // a commit that is retried in the next generation could move the offset backwards
   })
   consumer.on('error', fail)
   let isStable = true
@@ -30,11 +30,11 @@ async function main([bootstrap, topic, groupId, out, groupProtocol]) {
   const committed = []
   for await (const { partition, offset, value, commit } of stream) {
     fs.writeSync(file, `${partition} ${offset} ${value}\n`)
-    // what was fetched before a rebalance still comes after it, and would be committed in the new generation
+    // Records fetched before a rebalance are still delivered after it, and must not be committed in the new generation.
     const isOurs = isStable && consumer.assignments.some(({ partitions }) => partitions.includes(partition))
     if (!isOurs || offset < (committed[partition] ?? 0n)) continue
     committed[partition] = offset
-    await commit().catch(error => console.error('commit:', error.message)) // somebody reads it again
+    await commit().catch(error => console.error('commit:', error.message)) // the next owner reads the record again
   }
 }
 

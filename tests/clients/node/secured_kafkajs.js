@@ -1,7 +1,7 @@
 // The suite `secured` of ../README.md with kafkajs.
 'use strict'
 const { Kafka, logLevel } = require('kafkajs')
-const { answer } = require('./cases.js')
+const { runCases } = require('./cases.js')
 
 function kindOf(error) {
   if (error.name === 'KafkaJSSASLAuthenticationError') return 'authentication'
@@ -31,4 +31,4 @@ async function go({ bootstrap, mechanism, user, secret, hasCertificate, tls, top
   }
 }
 
-answer(go, kindOf)
+runCases(go, kindOf)

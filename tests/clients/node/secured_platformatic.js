@@ -1,7 +1,7 @@
 // The suite `secured` of ../README.md with @platformatic/kafka.
 'use strict'
 const { Consumer, Producer } = require('@platformatic/kafka')
-const { answer } = require('./cases.js')
+const { runCases } = require('./cases.js')
 
 function kindOf(error) {
   if (error.code === 'PLT_KFK_AUTHENTICATION') return 'authentication'
@@ -26,4 +26,4 @@ async function go({ bootstrap, mechanism, user, secret, hasCertificate, tls, top
   }
 }
 
-answer(go, kindOf)
+runCases(go, kindOf)

@@ -1,4 +1,4 @@
-// What the clients on Node have in common: the arguments and the files of ../README.md.
+// Code shared by the Node clients: the arguments and file formats of ../README.md.
 'use strict'
 const fs = require('fs')
 const path = require('path')
@@ -15,13 +15,13 @@ function parse(line) {
   return { timestamp, key: unhex(key), value: unhex(value), headers }
 }
 
-// headers: pairs of a name and its value
+// `headers` is a list of [name, value] pairs.
 function format({ offset, timestamp, key, value }, headers) {
   const pairs = headers.map(([name, data]) => `${hex(name)}=${hex(data)}`)
   return `${offset}\t${timestamp}\t${hex(key)}\t${hex(value)}\t${pairs.join(',')}\n`
 }
 
-// What is sent at once, because one send is one batch: a large message alone.
+// Splits the messages into sends, because each send becomes one batch. A large message gets its own batch.
 function inBatches(messages) {
   const batches = [[]]
   let isAfterLarge = false
@@ -39,8 +39,8 @@ function exitWith(error) {
   process.exit(1)
 }
 
-// produce(bootstrap, topic, run, batches) creates the topic too. consume(bootstrap, topics, from, end) gives the lines of
-// each topic up to the offset `end`; from: { offset } or { time }.
+// produce(bootstrap, topic, run, batches) also creates the topic. consume(bootstrap, topics, from, end) returns each
+// topic's lines up to offset `end`, where `from` is { offset } or { time }.
 async function roundTrip({ produce, consume }) {
   const [mode, bootstrap, file, out, fromOffset, fromTime, prefix, ...runs] = process.argv.slice(2)
   const messages = fs.readFileSync(file, 'utf8').split('\n').slice(0, -1).map(parse)

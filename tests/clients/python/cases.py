@@ -1,4 +1,4 @@
-"""What every program of the suite `secured` is told, and what it answers: see ../README.md."""
+"""The input and output shared by the Python programs of the suite `secured`. See ../README.md."""
 import logging, sys
 
 
@@ -11,11 +11,11 @@ class Case:
 
 
 class Refused(Exception):
-    """The client's own error: step and kind."""
+    """The client reported that the broker refused it. The message is the step and the kind of error."""
 
 
-class Said(logging.Handler):
-    """For clients that tell why they cannot connect in their log alone."""
+class CapturedLog(logging.Handler):
+    """Captures the log of a client that reports authentication failures only there."""
 
     def __init__(self, logger):
         super().__init__(logging.WARNING)
@@ -31,14 +31,14 @@ class Said(logging.Handler):
         sys.stderr.write(self.text)
 
 
-def answer(attempt):
-    """attempt(case, authority) returns when a message went through, and raises Refused when the broker refuses."""
+def run_cases(attempt):
+    """Runs each case on standard input. attempt(case, ca_file) returns on success, and raises Refused if the broker refuses."""
     for line in sys.stdin:
         try:
             attempt(Case(line), sys.argv[1])
             outcome = "ok"
         except Refused as refusal:
             outcome = str(refusal)
-        except Exception as error:  # the runner shows it
+        except Exception as error:  # the runner reports the error
             outcome = "%s: %s" % (type(error).__name__, " ".join(str(error).split()))
         print(outcome, flush=True)

@@ -7,7 +7,7 @@ bootstrap, source, target, group, protocol = sys.argv[1:]
 
 
 def rewind(consumer):
-    """After an abort: back to where the group is."""
+    """Seeks back to the committed offsets after an abort."""
     for part in consumer.committed(consumer.assignment(), 30):
         consumer.seek(TopicPartition(part.topic, part.partition, max(part.offset, 0)))
 
@@ -17,8 +17,8 @@ settings = {"bootstrap.servers": bootstrap, "group.id": group, "enable.auto.comm
 if protocol == "classic":
     settings["session.timeout.ms"] = 6000
 consumer = Consumer(settings)
-# Without its first brokers to fall back to: else librdkafka 2.16.2 waits for ever in send_offsets_to_transaction() when its only
-# broker has restarted, with any broker (its issue 5511).
+# Rebootstrapping is disabled. Otherwise librdkafka 2.16.2 hangs in send_offsets_to_transaction() after its only broker has
+# restarted, whichever broker implementation it is (librdkafka issue 5511).
 producer = Producer({"bootstrap.servers": bootstrap, "transactional.id": "copier", "linger.ms": 0,
                      "metadata.recovery.strategy": "none"})
 producer.init_transactions(60)

@@ -1,4 +1,4 @@
-"""What a member of a group is told, and how it says what it has read: see ../README.md."""
+"""A group member's arguments and output file. See ../README.md."""
 import signal, sys
 
 HEARTBEAT_MS = 500
@@ -20,5 +20,5 @@ class Member:
         self.out.write("%d %d %s\n" % (partition, offset, value.decode()))
 
     def before_commit(self):
-        """What is committed must be known to have been read, whatever happens to this process."""
+        """Flushes the output, so that it shows every committed record even if this process is killed."""
         self.out.flush()

@@ -1,4 +1,4 @@
-"""A member of a group with aiokafka."""
+"""A group member that uses aiokafka."""
 import asyncio
 
 from aiokafka import AIOKafkaConsumer
@@ -21,7 +21,7 @@ async def main(member):
             member.before_commit()
             try:
                 await consumer.commit()
-            except KafkaError as error:  # the group rebalances: somebody reads these again
+            except KafkaError as error:  # the group is rebalancing: the next owner reads these records again
                 print("commit:", error)
     await consumer.stop()
 

@@ -1,4 +1,4 @@
-"""A member of a group with confluent-kafka."""
+"""A group member that uses confluent-kafka."""
 from confluent_kafka import Consumer, KafkaException
 
 from member import HEARTBEAT_MS, Member
@@ -24,6 +24,6 @@ while not member.is_stopping:
         member.before_commit()
         try:
             consumer.commit(asynchronous=False)
-        except KafkaException as error:  # the group rebalances: somebody reads these again
+        except KafkaException as error:  # the group is rebalancing: the next owner reads these records again
             print("commit:", error)
 consumer.close()

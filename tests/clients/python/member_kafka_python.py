@@ -1,4 +1,4 @@
-"""A member of a group with kafka-python."""
+"""A group member that uses kafka-python."""
 from kafka import KafkaConsumer
 from kafka.coordinator.assignors.cooperative_sticky import CooperativeStickyAssignor
 from kafka.coordinator.assignors.range import RangePartitionAssignor
@@ -20,6 +20,6 @@ while not member.is_stopping:
         member.before_commit()
         try:
             consumer.commit()
-        except KafkaError as error:  # the group rebalances: somebody reads these again
+        except KafkaError as error:  # the group is rebalancing: the next owner reads these records again
             print("commit:", error)
 consumer.close()

@@ -1,4 +1,4 @@
-"""What every client program is told, and how it writes what it read: see ../README.md."""
+"""The arguments and file formats shared by the Python round-trip programs. See ../README.md."""
 import os, sys
 
 RUN_CODEC = {"plain": "none"}  # every other run is named after its codec
@@ -34,7 +34,7 @@ class Plan:
             self.messages = [Message(text) for text in f]
 
     def each(self):
-        """(run, topic, codec, is_idempotent) of every run."""
+        """Yields (run, topic, codec, is_idempotent) for every run."""
         for run in self.runs:
             yield run, "%s-%s" % (self.prefix, run), RUN_CODEC.get(run, run), run != "plain"
 

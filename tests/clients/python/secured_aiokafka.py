@@ -4,7 +4,7 @@ import asyncio, ssl
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from aiokafka.abc import AbstractTokenProvider
 from aiokafka.errors import KafkaConnectionError, TopicAuthorizationFailedError
-from cases import Refused, Said, answer
+from cases import Refused, CapturedLog, run_cases
 
 
 class Token(AbstractTokenProvider):
@@ -15,8 +15,8 @@ class Token(AbstractTokenProvider):
         return self.text
 
 
-def settings(case, authority):
-    context = ssl.create_default_context(cafile=authority)
+def settings(case, ca_file):
+    context = ssl.create_default_context(cafile=ca_file)
     found = {"bootstrap_servers": case.bootstrap, "security_protocol": case.protocol, "ssl_context": context}
     if case.has_certificate:
         context.load_cert_chain(case.secret)
@@ -27,24 +27,24 @@ def settings(case, authority):
     return found | {"sasl_plain_username": case.user, "sasl_plain_password": case.secret}
 
 
-async def go_through(case, authority):
-    step, said = "produce", Said("aiokafka")
+async def go_through(case, ca_file):
+    step, log = "produce", CapturedLog("aiokafka")
     value = ("%s %s" % (case.user, case.mechanism)).encode()
     try:
-        async with AIOKafkaProducer(**settings(case, authority)) as producer:
+        async with AIOKafkaProducer(**settings(case, ca_file)) as producer:
             sent = await producer.send_and_wait(case.topic, value, partition=0)
         step = "consume"
-        async with AIOKafkaConsumer(**settings(case, authority)) as consumer:
+        async with AIOKafkaConsumer(**settings(case, ca_file)) as consumer:
             partition = TopicPartition(case.topic, 0)
             consumer.assign([partition])
             consumer.seek(partition, sent.offset)
             message = await consumer.getone()
             assert message.value == value, message.value
     except KafkaConnectionError:
-        said.check(step)
+        log.check(step)
         raise
     except TopicAuthorizationFailedError:
         raise Refused(step + " authorization") from None
 
 
-answer(lambda case, authority: asyncio.run(asyncio.wait_for(go_through(case, authority), 30)))
+run_cases(lambda case, ca_file: asyncio.run(asyncio.wait_for(go_through(case, ca_file), 30)))

@@ -1,15 +1,15 @@
 """The suite `secured` of ../README.md with confluent-kafka."""
 import time
 
-from cases import Refused, answer
+from cases import Refused, run_cases
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
 KINDS = {KafkaError._AUTHENTICATION: "authentication", KafkaError.TOPIC_AUTHORIZATION_FAILED: "authorization"}
 SECONDS = 30
 
 
-def settings(case, authority, on_error):
-    found = {"bootstrap.servers": case.bootstrap, "security.protocol": case.protocol, "ssl.ca.location": authority,
+def settings(case, ca_file, on_error):
+    found = {"bootstrap.servers": case.bootstrap, "security.protocol": case.protocol, "ssl.ca.location": ca_file,
              "error_cb": on_error}
     if case.has_certificate:
         return found | {"ssl.certificate.location": case.secret, "ssl.key.location": case.secret}
@@ -19,7 +19,7 @@ def settings(case, authority, on_error):
     return found | {"sasl.username": case.user, "sasl.password": case.secret}
 
 
-def attempt(case, authority):
+def attempt(case, ca_file):
     step, delivered = "produce", []
 
     def check(error):
@@ -30,14 +30,14 @@ def attempt(case, authority):
         check(error)
         delivered.append(message.offset())
 
-    producer = Producer(settings(case, authority, check) | {"linger.ms": 0})
+    producer = Producer(settings(case, ca_file, check) | {"linger.ms": 0})
     value = ("%s %s" % (case.user, case.mechanism)).encode()
     producer.produce(case.topic, value, partition=0, on_delivery=on_delivery)
     end = time.monotonic() + SECONDS
     while not delivered and time.monotonic() < end:
         producer.poll(1)
     step = "consume"
-    consumer = Consumer(settings(case, authority, check) | {"group.id": "secured"})
+    consumer = Consumer(settings(case, ca_file, check) | {"group.id": "secured"})
     consumer.assign([TopicPartition(case.topic, 0, delivered[0])])
     message = consumer.poll(SECONDS)
     check(message.error())
@@ -45,4 +45,4 @@ def attempt(case, authority):
     consumer.close()
 
 
-answer(attempt)
+run_cases(attempt)

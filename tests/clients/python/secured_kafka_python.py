@@ -1,5 +1,5 @@
 """The suite `secured` of ../README.md with kafka-python."""
-from cases import Refused, answer
+from cases import Refused, run_cases
 from kafka import KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.errors import TopicAuthorizationFailedError
 from kafka.net.sasl.oauth import AbstractTokenProvider
@@ -14,8 +14,8 @@ class Token(AbstractTokenProvider):
         return self.text
 
 
-def settings(case, authority):
-    found = {"bootstrap_servers": case.bootstrap, "security_protocol": case.protocol, "ssl_cafile": authority}
+def settings(case, ca_file):
+    found = {"bootstrap_servers": case.bootstrap, "security_protocol": case.protocol, "ssl_cafile": ca_file}
     if case.has_certificate:
         return found | {"ssl_certfile": case.secret, "ssl_keyfile": case.secret}
     found["sasl_mechanism"] = case.mechanism
@@ -24,15 +24,15 @@ def settings(case, authority):
     return found | {"sasl_plain_username": case.user, "sasl_plain_password": case.secret}
 
 
-def attempt(case, authority):
+def attempt(case, ca_file):
     step = "produce"
     value = ("%s %s" % (case.user, case.mechanism)).encode()
     try:
-        producer = KafkaProducer(**settings(case, authority), max_block_ms=30000)
+        producer = KafkaProducer(**settings(case, ca_file), max_block_ms=30000)
         offset = producer.send(case.topic, value, partition=0).get(30).offset
         producer.close()
         step = "consume"
-        consumer = KafkaConsumer(**settings(case, authority), consumer_timeout_ms=30000)
+        consumer = KafkaConsumer(**settings(case, ca_file), consumer_timeout_ms=30000)
         partition = TopicPartition(case.topic, 0)
         consumer.assign([partition])
         consumer.seek(partition, offset)
@@ -43,4 +43,4 @@ def attempt(case, authority):
         raise Refused(step + " authorization") from None
 
 
-answer(attempt)
+run_cases(attempt)

@@ -90,17 +90,17 @@ func member(stop context.Context, as trip.Membership) {
 		if lines.Len() == 0 {
 			continue
 		}
-		_, err := as.Out.WriteString(lines.String()) // what is committed must be known to have been read
+		_, err := as.Out.WriteString(lines.String()) // the output must show every record whose offset is committed
 		trip.Check(err)
 		if err := client.CommitUncommittedOffsets(context.Background()); err != nil {
-			log.Print("commit: ", err) // the group rebalances: somebody reads these again
+			log.Print("commit: ", err) // the group is rebalancing: the next owner reads these records again
 		}
 	}
 }
 
 const abortEvery = 5
 
-// copyTopic copies in transactions until nothing has come for a while.
+// copyTopic copies a topic in transactions, until no record has arrived for three seconds.
 func copyTopic(bootstrap, from, to, group, protocol string) {
 	options := []kgo.Opt{kgo.SeedBrokers(bootstrap), kgo.ConsumeTopics(from), kgo.ConsumerGroup(group),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
@@ -114,8 +114,8 @@ func copyTopic(bootstrap, from, to, group, protocol string) {
 	trip.Check(err)
 	defer session.Close()
 	ctx := context.Background()
-	// Other clients do this before anything else. Otherwise the offsets of a transaction whose program was killed hold up
-	// the group until its time runs out.
+	// Other clients send InitProducerId first. Without it, the pending offsets of a killed predecessor's transaction
+	// block the group until that transaction times out.
 	_, _, err = session.Client().ProducerID(ctx)
 	trip.Check(err)
 	last := time.Now()
@@ -130,7 +130,7 @@ func copyTopic(bootstrap, from, to, group, protocol string) {
 		fetches.EachRecord(func(record *kgo.Record) {
 			session.Produce(ctx, &kgo.Record{Topic: to, Partition: record.Partition, Key: record.Key, Value: record.Value}, nil)
 		})
-		_, err := session.End(ctx, kgo.TransactionEndTry(turn%abortEvery != 0)) // an abort goes back to where the group is
+		_, err := session.End(ctx, kgo.TransactionEndTry(turn%abortEvery != 0)) // an abort rewinds to the committed offsets
 		trip.Check(err)
 		last = time.Now()
 		turn++

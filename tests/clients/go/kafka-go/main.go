@@ -40,18 +40,18 @@ func produce(ctx context.Context, bootstrap, topic, run string, messages []trip.
 }
 
 func offsetAt(ctx context.Context, client *kafka.Client, topic string, at time.Time) int64 {
-	answer, err := client.ListOffsets(ctx, &kafka.ListOffsetsRequest{
+	response, err := client.ListOffsets(ctx, &kafka.ListOffsetsRequest{
 		Topics: map[string][]kafka.OffsetRequest{topic: {kafka.TimeOffsetOf(0, at)}}})
 	trip.Check(err)
-	trip.Check(answer.Topics[topic][0].Error)
-	for offset := range answer.Topics[topic][0].Offsets {
+	trip.Check(response.Topics[topic][0].Error)
+	for offset := range response.Topics[topic][0].Offsets {
 		return offset
 	}
 	log.Fatal("no offset at ", at)
 	return -1
 }
 
-// Reads with Client.Fetch: kafka.Reader gives null and empty bytes alike.
+// read uses Client.Fetch, because kafka.Reader does not distinguish null from empty bytes.
 func read(ctx context.Context, bootstrap, topic string, start trip.Start, next func(trip.Message) bool) {
 	client := &kafka.Client{Addr: kafka.TCP(bootstrap)}
 	from := start.Offset
@@ -59,12 +59,12 @@ func read(ctx context.Context, bootstrap, topic string, start trip.Start, next f
 		from = offsetAt(ctx, client, topic, start.Time)
 	}
 	for {
-		answer, err := client.Fetch(ctx, &kafka.FetchRequest{Topic: topic, Offset: from, MinBytes: 1, MaxBytes: 4 << 20,
+		response, err := client.Fetch(ctx, &kafka.FetchRequest{Topic: topic, Offset: from, MinBytes: 1, MaxBytes: 4 << 20,
 			MaxWait: time.Second})
 		trip.Check(err)
-		trip.Check(answer.Error)
+		trip.Check(response.Error)
 		for {
-			record, err := answer.Records.ReadRecord()
+			record, err := response.Records.ReadRecord()
 			if errors.Is(err, io.EOF) {
 				break
 			}
@@ -98,12 +98,12 @@ func readPartition(ctx context.Context, generation *kafka.Generation, config kaf
 		if err != nil {
 			return
 		}
-		// what is committed must be known to have been read
+		// The output must show every record whose offset is committed.
 		_, err = fmt.Fprintf(out, "%d %d %s\n", record.Partition, record.Offset, record.Value)
 		trip.Check(err)
 		offsets := map[string]map[int]int64{config.Topic: {record.Partition: record.Offset + 1}}
 		if err := generation.CommitOffsets(offsets); err != nil {
-			log.Print("commit: ", err) // the group rebalances: somebody reads these again
+			log.Print("commit: ", err) // the group is rebalancing: the next owner reads this record again
 			return
 		}
 	}

@@ -98,7 +98,7 @@ func (writer) Cleanup(sarama.ConsumerGroupSession) error { return nil }
 
 func (w writer) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
 	for record := range claim.Messages() {
-		// what is marked is committed soon, and must be known to have been read
+		// A marked record is auto-committed soon, so it must be written to the output first.
 		if _, err := fmt.Fprintf(w.out, "%d %d %s\n", record.Partition, record.Offset, record.Value); err != nil {
 			return err
 		}

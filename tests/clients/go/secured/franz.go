@@ -28,7 +28,7 @@ func throughFranz(ctx context.Context, a *attempt) (string, error) {
 		return "", err
 	}
 	defer producer.Close()
-	if err := producer.Ping(ctx); err != nil { // producing goes on trying to log in
+	if err := producer.Ping(ctx); err != nil { // a produce call would keep retrying the authentication
 		return "", err
 	}
 	sent, err := producer.ProduceSync(ctx, &kgo.Record{Topic: a.topic, Value: []byte(a.value)}).First()

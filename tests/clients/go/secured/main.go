@@ -1,4 +1,4 @@
-// The suite `secured` of ../../README.md: secured CLIENT AUTHORITY.
+// The suite `secured` of ../../README.md: secured CLIENT CA_FILE.
 package main
 
 import (
@@ -23,8 +23,8 @@ type attempt struct {
 func (a *attempt) hasCertificate() bool { return a.mechanism == "CERTIFICATE" }
 
 type client struct {
-	through func(context.Context, *attempt) (string, error) // the value read back
-	kind    func(error) string                              // of the client's own error, "" for all others
+	through func(context.Context, *attempt) (string, error) // produces a record and returns the value that it reads back
+	kind    func(error) string                              // "authentication", "authorization", or "" for other errors
 }
 
 var clients = map[string]client{

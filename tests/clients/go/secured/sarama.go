@@ -8,7 +8,7 @@ import (
 	"github.com/xdg-go/scram"
 )
 
-// sarama leaves SCRAM itself to its users.
+// sarama leaves the SCRAM implementation to the application.
 type conversation struct {
 	hash scram.HashGeneratorFcn
 	*scram.ClientConversation

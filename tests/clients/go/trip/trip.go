@@ -1,4 +1,4 @@
-// Package trip is what the Go clients have in common: the arguments and the files of ../../README.md.
+// Package trip holds the code that the Go clients share: the arguments and file formats of ../../README.md.
 package trip
 
 import (
@@ -31,21 +31,21 @@ type Message struct {
 	Headers    []Header
 }
 
-// Start is where reading begins: at the offset, or at the first message not before the time if that is not zero.
+// Start is where reading begins: at Offset or, if Time is not zero, at the first message at or after Time.
 type Start struct {
 	Offset int64
 	Time   time.Time
 }
 
-// Membership is what a member of a group is told. Instance is its own name, empty without one.
+// Membership holds a group member's arguments. Instance is the group.instance.id, or empty for a dynamic member.
 type Membership struct {
 	Bootstrap, Topic, Group, Protocol, Instance string
 	Session                                     time.Duration
 	Out                                         *os.File
 }
 
-// Client is one client library. Produce creates the topic with one partition; Read gives each message to the function
-// until that returns false; Member reads the topic in the group until the context is done, then it leaves.
+// Client adapts one client library. Produce also creates the topic, with one partition. Read passes each message to
+// next until next returns false. Member consumes the topic in the group until the context is done, and then leaves.
 type Client struct {
 	Produce func(ctx context.Context, bootstrap, topic, run string, messages []Message)
 	Read    func(ctx context.Context, bootstrap, topic string, start Start, next func(Message) bool)
@@ -112,7 +112,7 @@ func (client Client) read(ctx context.Context, bootstrap, topic, out string, sta
 	Check(file.Close())
 }
 
-// Main runs the program that the arguments ask for.
+// Main runs the mode that the command-line arguments select.
 func (client Client) Main() {
 	if os.Args[1] == "member" {
 		ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM)
