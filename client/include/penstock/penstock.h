@@ -1,30 +1,31 @@
-/* libpenstock: a client for Penstock, Apache Kafka and everything else that speaks Kafka's protocol.
+/* libpenstock: a client library for Penstock, Apache Kafka and other brokers that implement the Kafka
+ * protocol.
  *
- * Objects.  A client (struct pst_client) owns one background thread, its connections and a metadata cache; a
- * producer and a consumer are made from a client and must be freed before it.  There is no global state: any
- * number of clients live in one process.
+ * Objects.  A client (struct pst_client) owns one background thread, its connections and a metadata cache.
+ * Producers and consumers are created from a client and must be freed before it.  Clients share no state,
+ * so a process can have any number of them.
  *
- * Threads.  Functions of a client and of a producer may be called from any thread at the same time.  A
- * consumer is used by one thread at a time.  A config belongs to its caller.  Delivery callbacks run on the
- * client's background thread: they may call pst_produce, which then never waits, and must not call anything
- * else that waits or frees.  The library's threads block all signals.
+ * Threads.  Any number of threads may call the functions of a client or a producer at the same time.  Only
+ * one thread at a time may use a consumer.  A config has no lock of its own.  Delivery callbacks run on
+ * the client's background thread.  They may call pst_produce, which never blocks there, but must not call
+ * any other function that blocks or frees an object.  The library's threads block all signals.
  *
- * Processes.  A client works in the process that made it.  In a child forked later (daemon() forks, too) its
- * threads do not exist: calls fail with PST_ERR_CLOSED, frees do nothing, and a new client can be made.
+ * Processes.  A client works only in the process that created it.  Its threads do not exist in a child
+ * that is forked later (daemon() also forks).  In the child, calls fail with PST_ERR_CLOSED and the free
+ * functions do nothing, but the child can create a new client.
  *
- * Errors.  Functions that can fail return a pst_err_t: 0, one of Kafka's own error codes (positive, and -1),
- * or one of PST_ERR_* below.  When the `error` argument is not NULL, it receives the code and a sentence on
- * every failure and is left alone on success.  Results (`ret_...`) are stored only on success unless said
- * otherwise.
+ * Errors.  A function that can fail returns a pst_err_t: 0, a Kafka error code (positive, or -1), or one
+ * of the PST_ERR_* codes below.  If the `error` argument is not NULL, it receives the code and a message
+ * on failure, and is unchanged on success.  Output arguments (`ret`, `ret_...`) are set only on success,
+ * unless the function says otherwise.
  *
- * Initialising structs.  A field that is left at zero can be a valid value: 0 is a partition and an offset.
- * Start from the struct's PST_..._INIT where it has one: it selects the defaults.  A struct that is all zeros
- * is rejected or changes nothing.
+ * Initialising structs.  Zero does not always mean "unset": 0 is a valid partition and a valid offset.  If
+ * a struct has a PST_..._INIT macro, start from that macro, which selects the defaults.  A struct that is
+ * all zeros is rejected or has no effect.
  *
- * Units.  Names end in theirs: _ms, _bytes.  Timestamps are milliseconds since 1970-01-01 UTC.  A timeout of
- * 0 means "do not wait", and PST_TIMEOUT_INFINITE waits without a limit.  Texts are UTF-8 with a terminating
- * NUL.
- */
+ * Units.  A name ends in its unit, such as _ms or _bytes.  Timestamps are milliseconds since 1970-01-01
+ * UTC.  A timeout of 0 means "do not wait", and PST_TIMEOUT_INFINITE waits without a limit.  Strings are
+ * UTF-8 and NUL-terminated. */
 #ifndef PENSTOCK_PENSTOCK_H
 #define PENSTOCK_PENSTOCK_H
 
@@ -46,51 +47,50 @@ extern "C" {
 
 /* ---- errors ---- */
 
-/* 0: success.  1 and up, and -1: the broker's answer, numbered as in Kafka's protocol.  -100 and down: ours.
- */
+/* 0 means success.  Positive values and -1 are error codes of the Kafka protocol.  Values of -100 and
+ * below are the library's own. */
 typedef int pst_err_t;
 
 enum pst_err_code {
     PST_ERR_NONE = 0,
-    PST_ERR_BROKER_UNKNOWN = -1, /* the broker met an error it has no code for */
+    PST_ERR_BROKER_UNKNOWN = -1, /* Kafka's UNKNOWN_SERVER_ERROR */
 
-    PST_ERR_INVALID_ARGUMENT = -100, /* a parameter contradicts this file */
-    PST_ERR_INVALID_CONFIG = -101, /* unknown key or bad value; the text names the nearest key or the range */
+    PST_ERR_INVALID_ARGUMENT = -100, /* an argument is missing or invalid */
+    PST_ERR_INVALID_CONFIG = -101,   /* unknown key or bad value; the text says which */
     PST_ERR_NO_MEMORY = -102,
-    PST_ERR_TIMED_OUT =
-        -103, /* nothing (more) happened within the given time; the text says what stood in the way */
-    PST_ERR_QUEUE_FULL = -104,        /* buffer.memory is used up and max.block.ms has passed */
-    PST_ERR_TRANSPORT = -105,         /* no broker can be reached, or a connection broke */
-    PST_ERR_BAD_RESPONSE = -106,      /* a broker sent bytes that are no valid answer */
-    PST_ERR_UNSUPPORTED = -107,       /* the broker serves no version of this request that we speak */
-    PST_ERR_CLOSED = -108,            /* the object is being freed, or was made before a fork() */
-    PST_ERR_MESSAGE_TOO_LARGE = -109, /* the record alone is over max.request.size; nothing was sent */
-    PST_ERR_DELIVERY_TIMED_OUT =
-        -110,                     /* delivery.timeout.ms passed; the record may or may not be in the log */
-    PST_ERR_CORRUPT = -111,       /* a fetched batch fails its CRC or does not decode */
-    PST_ERR_PARTITION_EOF = -112, /* not a failure: the consumer has reached the partition's end */
-    PST_ERR_NO_OFFSET = -113,     /* no position, and auto.offset.reset is none */
-    PST_ERR_UNKNOWN_PARTITION = -114, /* the topic has no such partition, or it is not assigned */
-    PST_ERR_SYSTEM = -115,            /* a call of the operating system failed; the text says which */
-    PST_ERR_LOG_TRUNCATED = -116, /* the new leader lacks records that were read; auto.offset.reset is none */
-    PST_ERR_ABORTED = -117,       /* the record belonged to a transaction that was aborted */
-    PST_ERR_TLS = -118,           /* one side does not accept the other's certificate or encryption (ssl.*) */
-    PST_ERR_AUTHENTICATION = -119, /* the broker refuses this user, password, token or mechanism (sasl.*) */
-    PST_ERR_WOKEN_UP = -120,       /* not a failure: pst_consumer_wakeup has ended the poll */
+    PST_ERR_TIMED_OUT = -103,          /* the timeout expired; the text names the cause */
+    PST_ERR_QUEUE_FULL = -104,         /* buffer.memory stayed full for max.block.ms */
+    PST_ERR_TRANSPORT = -105,          /* no broker can be reached, or a connection broke */
+    PST_ERR_BAD_RESPONSE = -106,       /* a broker sent a malformed response */
+    PST_ERR_UNSUPPORTED = -107,        /* broker and library have no common version of the API */
+    PST_ERR_CLOSED = -108,             /* the object is closed, or was created before fork() */
+    PST_ERR_MESSAGE_TOO_LARGE = -109,  /* the record exceeds max.request.size or buffer.memory */
+    PST_ERR_DELIVERY_TIMED_OUT = -110, /* delivery.timeout.ms expired; the broker may have the record */
+    PST_ERR_CORRUPT = -111,            /* a fetched batch fails its CRC or cannot be decoded */
+    PST_ERR_PARTITION_EOF = -112,      /* not a failure: the consumer reached the partition's end */
+    PST_ERR_NO_OFFSET = -113,          /* no position, and auto.offset.reset is none */
+    PST_ERR_UNKNOWN_PARTITION = -114,  /* the partition does not exist, or is not assigned */
+    PST_ERR_SYSTEM = -115,             /* a system call failed; the text says which */
+    PST_ERR_LOG_TRUNCATED = -116,      /* consumed records were truncated; auto.offset.reset is none */
+    PST_ERR_ABORTED = -117,            /* the record's transaction was aborted */
+    PST_ERR_TLS = -118,                /* the TLS handshake failed; check ssl.* */
+    PST_ERR_AUTHENTICATION = -119,     /* SASL authentication failed; check sasl.* */
+    PST_ERR_WOKEN_UP = -120,           /* not a failure: pst_consumer_wakeup ended the poll */
 };
 
 #define PST_ERROR_TEXT_BYTES 256
 
 struct pst_error {
     pst_err_t code;
-    char text[PST_ERROR_TEXT_BYTES]; /* what failed, on which object, why */
+    char text[PST_ERROR_TEXT_BYTES]; /* what failed, on which object, and why */
 };
 
-/* "NOT_LEADER_OR_FOLLOWER", "TIMED_OUT"; "UNKNOWN" for an unknown number.  Static. */
+/* Returns the name of an error code, such as "NOT_LEADER_OR_FOLLOWER" or "TIMED_OUT", or "UNKNOWN" for an
+ * unknown code.  The string is static. */
 PST_PUBLIC const char *pst_err_name(pst_err_t code);
-/* A sentence for people.  Static, never NULL. */
+/* Returns a description of an error code.  The string is static and never NULL. */
 PST_PUBLIC const char *pst_err_text(pst_err_t code);
-/* Whether the same call may succeed later without any change. */
+/* Returns true if the same call may succeed when it is retried unchanged. */
 PST_PUBLIC bool pst_err_is_retriable(pst_err_t code);
 
 /* Returns the version of the library, as "MAJOR.MINOR.PATCH". */
@@ -98,30 +98,32 @@ PST_PUBLIC const char *pst_version(void);
 
 /* ---- configuration ---- */
 
-/* Keys, values and defaults are Kafka's (bootstrap.servers, acks, linger.ms, compression.type, ...);
- * pst_config_describe lists them all.  Of our own: enable.partition.eof (false). */
+/* Client settings.  Keys, values and defaults follow Kafka (bootstrap.servers, acks, linger.ms,
+ * compression.type, ...), with a few additions such as enable.partition.eof.  pst_config_describe lists
+ * all keys. */
 struct pst_config;
 
-/* NULL: out of memory. */
+/* Creates a config with the default values.  Returns NULL if memory runs out. */
 PST_PUBLIC struct pst_config *pst_config_new(void);
-/* NULL is fine. */
+/* Frees a config.  Accepts NULL. */
 PST_PUBLIC void pst_config_free(struct pst_config *config);
-/* Checks and stores a copy.  PST_ERR_INVALID_CONFIG: unknown key, or a value out of range; nothing changed.
- */
+/* Validates the value and stores a copy.  Returns PST_ERR_INVALID_CONFIG, and leaves the config unchanged,
+ * if the key is unknown or the value is invalid.  The error text suggests a similar key or gives the valid
+ * range. */
 PST_PUBLIC pst_err_t pst_config_set(struct pst_config *config, const char *key, const char *value,
                                     struct pst_error *error);
-/* The value set or the default, as text; NULL: no such key.  Valid until the next set of this key, or the
- * free. */
+/* Returns the key's value or its default, or NULL if the key is unknown.  The string is valid until this
+ * key is set again or the config is freed. */
 PST_PUBLIC const char *pst_config_get(const struct pst_config *config, const char *key);
-/* Steps through the known keys in alphabetical order, 0, 1, ...; false after the last.  Everything is
- * static. */
+/* Describes the key at `index` (0, 1, ...) in alphabetical order.  Returns false after the last key.  The
+ * strings are static, and each output argument may be NULL. */
 PST_PUBLIC bool pst_config_describe(size_t index, const char **ret_key, const char **ret_default,
                                     const char **ret_doc);
 
-/* How one item ended. */
+/* The result for one item of a call that takes several. */
 struct pst_outcome {
     pst_err_t code;
-    char text[PST_ERROR_TEXT_BYTES]; /* the broker's own words when it sent some; "" on success */
+    char text[PST_ERROR_TEXT_BYTES]; /* the broker's message if it sent one; "" on success */
 };
 
 struct pst_partition_name {
@@ -133,17 +135,18 @@ struct pst_partition_name {
 
 struct pst_client;
 
-/* Starts the background thread; makes no connection yet.  The config is copied.
- * PST_ERR_INVALID_CONFIG: keys that contradict each other, or no bootstrap.servers; PST_ERR_NO_MEMORY;
- * PST_ERR_SYSTEM: no thread or no descriptor. */
+/* Creates a client with a copy of the config and starts its background thread.  Does not connect yet.
+ * Returns PST_ERR_INVALID_CONFIG if settings conflict or bootstrap.servers is missing, PST_ERR_NO_MEMORY,
+ * or PST_ERR_SYSTEM if a thread or a file descriptor cannot be created. */
 PST_PUBLIC pst_err_t pst_client_new(const struct pst_config *config, struct pst_client **ret,
                                     struct pst_error *error);
-/* Ends the thread and closes all connections.  Its producers and consumers must be freed first.  NULL is
- * fine. */
+/* Stops the background thread and closes all connections.  Free the client's producers and consumers
+ * first.  Accepts NULL. */
 PST_PUBLIC void pst_client_free(struct pst_client *client);
-/* Why brokers cannot be reached at the moment (none at all, or one that the others name), to tell a waiting
- * user: the client goes on trying by itself.  PST_ERR_NONE: no trouble, or nothing was tried yet.  Never
- * waits. */
+/* Returns the current connection error, so that a program can show why it is waiting: either no broker is
+ * reachable, or one broker is unreachable at its advertised address.  The client keeps retrying by itself.
+ * Returns PST_ERR_NONE if there is no such error or the client has not tried to connect yet.  Never
+ * blocks. */
 PST_PUBLIC pst_err_t pst_client_trouble(struct pst_client *client, struct pst_error *error);
 
 /* ---- producer ---- */
@@ -153,9 +156,9 @@ PST_PUBLIC pst_err_t pst_client_trouble(struct pst_client *client, struct pst_er
 #define PST_TIMESTAMP_EPOCH INT64_MIN /* the timestamp 0 itself: 1970-01-01 00:00 UTC */
 
 struct pst_header {
-    const char *key; /* need not end in NUL */
+    const char *key; /* need not be NUL-terminated */
     size_t key_bytes;
-    const void *value; /* NULL: null */
+    const void *value; /* NULL for a null value */
     size_t value_bytes;
 };
 
@@ -163,10 +166,10 @@ struct pst_header {
 struct pst_record {
     const char *topic;
     int32_t partition;    /* or PST_PARTITION_ANY; 0 is the first partition */
-    int64_t timestamp_ms; /* or PST_TIMESTAMP_NOW, 0, PST_TIMESTAMP_EPOCH */
-    const void *key;      /* NULL: null */
+    int64_t timestamp_ms; /* or PST_TIMESTAMP_NOW, 0 or PST_TIMESTAMP_EPOCH */
+    const void *key;      /* NULL for a null key */
     size_t key_bytes;
-    const void *value; /* NULL: null */
+    const void *value; /* NULL for a null value (a tombstone) */
     size_t value_bytes;
     const struct pst_header *headers;
     size_t header_count;
@@ -177,49 +180,53 @@ struct pst_record {
         NULL, PST_PARTITION_ANY, PST_TIMESTAMP_NOW, NULL, 0, NULL, 0, NULL, 0                                \
     }
 
-/* What became of one record. */
+/* The delivery report for one record. */
 struct pst_delivery {
-    pst_err_t code;   /* 0: acknowledged as `acks` demands */
-    const char *text; /* a sentence; never NULL */
+    pst_err_t code;   /* 0 if the record was acknowledged as `acks` requires */
+    const char *text; /* describes the error; never NULL */
     const char *topic;
     int32_t partition;
-    int64_t offset;       /* -1: not known (acks=0, or failed) */
-    int64_t timestamp_ms; /* the record's; the broker's when the topic uses LogAppendTime */
-    void *tag;            /* as given to pst_produce */
+    int64_t offset;       /* -1 if unknown (acks=0, or the record failed) */
+    int64_t timestamp_ms; /* the record's, or the broker's if the topic uses LogAppendTime */
+    void *tag;            /* as passed to pst_produce */
 };
 
-/* Called once for every record pst_produce accepted, in order within a partition as far as they succeed.
- * Thread: the client's background thread.  `delivery` and its texts are valid during the call only. */
+/* Called once for every record that pst_produce accepted.  Successful records of a partition are reported
+ * in order.  Runs on the client's background thread.  `delivery` and its strings are valid only during the
+ * call. */
 typedef void (*pst_delivery_fn)(const struct pst_delivery *delivery, void *arg);
 
 struct pst_producer;
 
-/* on_delivery may be NULL.  PST_ERR_NO_MEMORY. */
+/* Creates a producer.  on_delivery may be NULL.  Can fail with PST_ERR_NO_MEMORY. */
 PST_PUBLIC pst_err_t pst_producer_new(struct pst_client *client, pst_delivery_fn on_delivery, void *arg,
                                       struct pst_producer **ret, struct pst_error *error);
-/* Records not delivered yet fail with PST_ERR_CLOSED (their callbacks run before this returns): flush first.
- * An open transaction is aborted, for which this waits a few seconds at most. NULL is fine.  Not from a
- * callback. */
+/* Frees a producer.  Flush it first: undelivered records fail with PST_ERR_CLOSED, and their callbacks run
+ * before this function returns.  An open transaction is aborted, which blocks for at most a few seconds.
+ * Accepts NULL.  Must not be called from a callback. */
 PST_PUBLIC void pst_producer_free(struct pst_producer *producer);
 
-/* Copies the record into the current batch of its partition and returns; the background thread sends it.
- * Waits up to max.block.ms for the topic's metadata (first use) and for room in buffer.memory; on the
- * background thread it does not wait. PST_ERR_INVALID_ARGUMENT, PST_ERR_MESSAGE_TOO_LARGE,
- * PST_ERR_UNKNOWN_PARTITION, PST_ERR_QUEUE_FULL (no room), PST_ERR_TIMED_OUT (no metadata),
- * PST_ERR_NO_MEMORY, Kafka's code when the topic cannot be used, or the fatal error that ended this producer.
- * On failure the record was not taken and no callback follows. */
+/* Copies the record into its partition's open batch and returns; the background thread sends it.  Blocks
+ * for up to max.block.ms for the topic's metadata (on first use) and for space in buffer.memory, except in
+ * a delivery callback.  If the call fails, the record was not accepted and gets no callback.  Errors:
+ * - PST_ERR_INVALID_ARGUMENT, PST_ERR_MESSAGE_TOO_LARGE, PST_ERR_UNKNOWN_PARTITION, PST_ERR_NO_MEMORY;
+ * - PST_ERR_QUEUE_FULL if buffer.memory stayed full;
+ * - PST_ERR_TIMED_OUT if no metadata arrived;
+ * - PST_ERR_TLS or PST_ERR_AUTHENTICATION if that is why no metadata arrives;
+ * - a Kafka error code if the topic cannot be used;
+ * - the fatal error that stopped this producer. */
 PST_PUBLIC pst_err_t pst_produce(struct pst_producer *producer, const struct pst_record *record, void *tag,
                                  struct pst_error *error);
 
-/* Sends one record without lingering and waits until it is delivered or has failed, at most max.block.ms +
- * delivery.timeout.ms.  The delivery callback is not called for it.  ret_partition and ret_offset may be
- * NULL.  Not from a callback. */
+/* Sends one record, ignoring linger.ms, and blocks until it is delivered or has failed.  This takes at
+ * most max.block.ms + delivery.timeout.ms.  The delivery callback is not called for this record.
+ * ret_partition and ret_offset may be NULL.  Must not be called from a callback. */
 PST_PUBLIC pst_err_t pst_produce_wait(struct pst_producer *producer, const struct pst_record *record,
                                       int32_t *ret_partition, int64_t *ret_offset, struct pst_error *error);
 
-/* Ends lingering and waits until every record accepted before the call is delivered or has failed; the
- * delivery callbacks tell which.  PST_ERR_TIMED_OUT: some are neither yet; they stay queued.  Not from a
- * callback. */
+/* Sends buffered records, ignoring linger.ms, and blocks until every record accepted before the call is
+ * delivered or has failed.  The delivery callbacks report the results.  Returns PST_ERR_TIMED_OUT if some
+ * records are still pending; they stay queued.  Must not be called from a callback. */
 PST_PUBLIC pst_err_t pst_producer_flush(struct pst_producer *producer, int64_t timeout_ms,
                                         struct pst_error *error);
 
@@ -227,65 +234,69 @@ struct pst_producer_stats {
     uint64_t records_accepted;
     uint64_t records_delivered;
     uint64_t records_failed;
-    uint64_t batches_sent; /* retries included */
+    uint64_t batches_sent; /* including retries */
     uint64_t batches_retried;
-    uint64_t bytes_sent;     /* of batches, compressed */
-    uint64_t bytes_buffered; /* of buffer.memory, now */
+    uint64_t bytes_sent;     /* size of the batches after compression */
+    uint64_t bytes_buffered; /* current use of buffer.memory */
 };
 
 PST_PUBLIC void pst_producer_stats(struct pst_producer *producer, struct pst_producer_stats *ret);
 
 /* ---- transactions ----
  *
- * With transactional.id all records of a producer belong to transactions: consumers with
- * isolation.level=read_committed see those of one together or not at all, and the offsets of what was read to
- * make them are committed with them.
+ * If transactional.id is set, every record of the producer belongs to a transaction.  Consumers with
+ * isolation.level=read_committed see either all records of a transaction or none.  The offsets of consumed
+ * input records can be committed in the same transaction.
  *
- *     init, then again and again: begin, produce, send_offsets, commit
+ *     init once, then repeat: begin, produce, send_offsets, commit
  *
- * When a record cannot be delivered, or a call here fails, the open transaction can only be aborted; then the
- * next one may begin.  PST_ERR_TIMED_OUT and other codes with pst_err_is_retriable are no such failure: the
- * same call may be made again, and after a commit no other, because the commit may have reached the broker.
- * After PRODUCER_FENCED, INVALID_PRODUCER_EPOCH (another producer uses the transactional.id by now) and other
- * fatal answers every call fails with that code, and the producer can only be freed.
+ * If a record cannot be delivered or one of these calls fails, abort the open transaction before you begin
+ * the next.  Retriable errors (see pst_err_is_retriable), such as PST_ERR_TIMED_OUT, do not require an
+ * abort: you may repeat the call.  After a retriable error from a commit you must repeat the commit,
+ * because it may have reached the broker.
  *
- * Threads: these calls wait, so not from a callback; one thread at a time makes them, others may produce. */
+ * After a fatal error every call fails with that error, and the producer can only be freed.  Examples are
+ * PRODUCER_FENCED and INVALID_PRODUCER_EPOCH, which mean that another producer now uses the
+ * transactional.id or that the transaction timed out.
+ *
+ * Threads: these calls block, so a callback must not make them.  Only one thread at a time may make them;
+ * other threads may produce meanwhile. */
 
 struct pst_membership;
 struct pst_commit;
 
-/* First of all, once: ends what an earlier producer with this transactional.id has left open, and fences it.
- */
+/* Call this once, before any other transactional call.  It fences earlier producers with this
+ * transactional.id and ends any transaction that they left open. */
 PST_PUBLIC pst_err_t pst_transactions_init(struct pst_producer *producer, int64_t timeout_ms,
                                            struct pst_error *error);
-/* Local: sends nothing, does not wait. */
+/* Begins a transaction.  Sends no request and does not block. */
 PST_PUBLIC pst_err_t pst_transaction_begin(struct pst_producer *producer, struct pst_error *error);
-/* Commits offsets for a consumer's group when the transaction is committed.  group: as
- * pst_consumer_membership gives it, so that a consumer that has lost its partitions is refused.  That
- * consumer must not commit by itself (enable.auto.commit=false).  Outcomes are not set: one failure fails
- * them all. */
+/* Adds a consumer group's offsets to the transaction, so that they are committed with it.  Pass the result
+ * of pst_consumer_membership as `group`, so that the coordinator rejects a consumer that has lost its
+ * partitions.  That consumer must have enable.auto.commit=false.  The `outcome` fields are not set: if one
+ * offset fails, the whole call fails. */
 PST_PUBLIC pst_err_t pst_transaction_send_offsets(struct pst_producer *producer,
                                                   const struct pst_membership *group,
                                                   const struct pst_commit *commits, size_t count,
                                                   int64_t timeout_ms, struct pst_error *error);
-/* Delivers everything first. */
+/* Flushes all records, then commits the transaction. */
 PST_PUBLIC pst_err_t pst_transaction_commit(struct pst_producer *producer, int64_t timeout_ms,
                                             struct pst_error *error);
-/* Records not sent yet fail with PST_ERR_ABORTED. */
+/* Aborts the transaction.  Records that have not been sent yet fail with PST_ERR_ABORTED. */
 PST_PUBLIC pst_err_t pst_transaction_abort(struct pst_producer *producer, int64_t timeout_ms,
                                            struct pst_error *error);
 
 /* ---- consumer ---- */
 
-#define PST_OFFSET_END       (-1)   /* after the last record (read_committed: the last stable one) */
-#define PST_OFFSET_BEGINNING (-2)   /* the first record there is */
-#define PST_OFFSET_RESET     (-100) /* as auto.offset.reset says */
-#define PST_OFFSET_STORED    (-101) /* committed by the group; none: as PST_OFFSET_RESET */
+#define PST_OFFSET_END       (-1)   /* the high watermark; read_committed: the last stable offset */
+#define PST_OFFSET_BEGINNING (-2)   /* the log start offset */
+#define PST_OFFSET_RESET     (-100) /* as set by auto.offset.reset */
+#define PST_OFFSET_STORED    (-101) /* the group's committed offset, or else PST_OFFSET_RESET */
 
 struct pst_assignment {
     const char *topic;
     int32_t partition;
-    int64_t offset; /* 0 and up, or PST_OFFSET_* */
+    int64_t offset; /* an offset, or PST_OFFSET_* */
 };
 
 #define PST_ASSIGNMENT_INIT                                                                                  \
@@ -293,20 +304,20 @@ struct pst_assignment {
         NULL, 0, PST_OFFSET_RESET                                                                            \
     }
 
-/* A record received, or an event about a partition. */
+/* A consumed record, or an event about a partition. */
 struct pst_message {
     const char *topic;
     int32_t partition;
-    int32_t leader_epoch; /* of the batch; -1: none */
-    int64_t offset;       /* of the record; of the end for PST_ERR_PARTITION_EOF */
-    int64_t timestamp_ms; /* -1: none */
-    bool log_append_time; /* the broker's time, not the producer's */
-    const void *key;      /* NULL: null */
+    int32_t leader_epoch; /* of the record's batch; -1 if it has none */
+    int64_t offset;       /* of the record, or the end offset with PST_ERR_PARTITION_EOF */
+    int64_t timestamp_ms; /* -1 if there is none */
+    bool log_append_time; /* the broker set the timestamp, not the producer */
+    const void *key;      /* NULL for a null key */
     size_t key_bytes;
-    const void *value; /* NULL: null */
+    const void *value; /* NULL for a null value (a tombstone) */
     size_t value_bytes;
     size_t header_count;     /* see pst_message_header */
-    const void *raw_headers; /* library's own */
+    const void *raw_headers; /* private to the library */
     size_t raw_headers_bytes;
 };
 
@@ -316,117 +327,129 @@ PST_PUBLIC pst_err_t pst_consumer_new(struct pst_client *client, struct pst_cons
                                       struct pst_error *error);
 PST_PUBLIC void pst_consumer_free(struct pst_consumer *consumer);
 
-/* Replaces the assigned partitions by these (count 0: none) and starts fetching them in the background.
- * Nothing is asked of a broker inside the call; unknown topics show up as errors of pst_consumer_poll. */
+/* Replaces the assignment with these partitions (none if count is 0) and starts to fetch them in the
+ * background.  The call does not wait for a broker, so an unknown topic is reported later, by
+ * pst_consumer_poll. */
 PST_PUBLIC pst_err_t pst_consumer_assign(struct pst_consumer *consumer,
                                          const struct pst_assignment *assignments, size_t count,
                                          struct pst_error *error);
-/* Moves the position; what was fetched ahead is dropped.  PST_ERR_UNKNOWN_PARTITION: not assigned. */
+/* Moves the position to an offset or to PST_OFFSET_*, and discards prefetched records.  Returns
+ * PST_ERR_UNKNOWN_PARTITION if the partition is not assigned. */
 PST_PUBLIC pst_err_t pst_consumer_seek(struct pst_consumer *consumer, const char *topic, int32_t partition,
                                        int64_t offset, struct pst_error *error);
-/* To the first record with this timestamp or a later one, or to the end when there is none.  Resolved in the
- * background. */
+/* Seeks to the first record with this timestamp or a later one, or to the end if there is no such record.
+ * The offset is looked up in the background. */
 PST_PUBLIC pst_err_t pst_consumer_seek_time(struct pst_consumer *consumer, const char *topic,
                                             int32_t partition, int64_t timestamp_ms, struct pst_error *error);
-/* Offset of the next record poll will give.  PST_ERR_NO_OFFSET: not resolved yet. */
+/* Gets the offset of the next record that poll will return.  Returns PST_ERR_NO_OFFSET if the position is
+ * not known yet. */
 PST_PUBLIC pst_err_t pst_consumer_position(struct pst_consumer *consumer, const char *topic,
                                            int32_t partition, int64_t *ret_offset, struct pst_error *error);
-/* The partition's log start, high watermark and last stable offset as the last fetch reported them; any may
- * be NULL. PST_ERR_NO_OFFSET: no fetch has answered yet.  For a fresh answer ask pst_watermarks. */
+/* Gets the partition's log start offset, high watermark and last stable offset from the last fetch
+ * response.  Each output argument may be NULL.  Returns PST_ERR_NO_OFFSET before the first response.  Use
+ * pst_watermarks to get current values from the broker. */
 PST_PUBLIC pst_err_t pst_consumer_bounds(struct pst_consumer *consumer, const char *topic, int32_t partition,
                                          int64_t *ret_low, int64_t *ret_high, int64_t *ret_last_stable,
                                          struct pst_error *error);
-/* A paused partition is not fetched, and poll gives nothing of it; what was fetched ahead is kept. */
+/* A paused partition is not fetched, and poll returns none of its records.  Prefetched records are kept. */
 PST_PUBLIC pst_err_t pst_consumer_pause(struct pst_consumer *consumer, const char *topic, int32_t partition,
                                         struct pst_error *error);
 PST_PUBLIC pst_err_t pst_consumer_resume(struct pst_consumer *consumer, const char *topic, int32_t partition,
                                          struct pst_error *error);
 
-/* The next record, waiting for it up to timeout_ms.  Its bytes are valid until the next poll, assign, seek or
- * free of this consumer. 0: *ret is a record.  PST_ERR_TIMED_OUT: nothing came.  PST_ERR_PARTITION_EOF: (only
- * with enable.partition.eof, once each time the end is reached) topic, partition and offset are set.  Any
- * other error of a partition is returned once, in place of a record, with topic and partition set in *ret
- * (topic NULL: not about one partition); retriable ones are retried in the background and not returned,
- * others stop the partition until a seek.  Unspecific ones (UNKNOWN_SERVER_ERROR, a code of a newer broker)
- * and CORRUPT_MESSAGE (the broker's log is damaged at this offset) are retried, too, and returned once if
- * they last. */
+/* Gets the next record, waiting for up to timeout_ms.  The record's bytes are valid until the next poll,
+ * assign, seek, close or free on this consumer.  Returns:
+ * - 0 if *ret holds a record;
+ * - PST_ERR_TIMED_OUT if no record arrived;
+ * - PST_ERR_PARTITION_EOF, with topic, partition and offset set in *ret, once each time the consumer
+ *   reaches the end of a partition (only with enable.partition.eof);
+ * - any other error once, with topic and partition set in *ret.  The topic is NULL if the error does not
+ *   concern one partition.
+ *
+ * Retriable errors are retried in the background and not returned.  Unspecific errors
+ * (UNKNOWN_SERVER_ERROR, or an unknown code from a newer broker) and CORRUPT_MESSAGE (the broker's log is
+ * damaged at this offset) are also retried, and are returned once if they persist.  Other errors stop the
+ * partition until the next seek. */
 PST_PUBLIC pst_err_t pst_consumer_poll(struct pst_consumer *consumer, int64_t timeout_ms,
                                        struct pst_message *ret, struct pst_error *error);
-/* Up to `room` records of one partition at once; the first decides the return value as above (for a result
- * other than 0, *ret_count is 0 and messages[0] has topic and partition).  Cheaper than poll for small
- * records. */
+/* Like pst_consumer_poll, but gets up to `room` records of one partition, which is faster for small
+ * records.  If the result is not 0, *ret_count is 0 and messages[0] holds the topic and partition. */
 PST_PUBLIC pst_err_t pst_consumer_poll_batch(struct pst_consumer *consumer, int64_t timeout_ms,
                                              struct pst_message *messages, size_t room, size_t *ret_count,
                                              struct pst_error *error);
-/* Makes the poll that is waiting now, or else the next one, return PST_ERR_WOKEN_UP.  Any thread may call it
- * while the consumer exists; a signal handler may not (use signalfd or sigwait). */
+/* Makes the current poll return PST_ERR_WOKEN_UP, or the next poll if none is in progress.  Any thread may
+ * call this while the consumer exists.  A signal handler must not; use signalfd or sigwait instead. */
 PST_PUBLIC void pst_consumer_wakeup(struct pst_consumer *consumer);
-/* A descriptor for poll, epoll or an event library.  It becomes readable when a poll may have something to
- * return; then poll with a timeout of 0 until PST_ERR_TIMED_OUT, which resets it.  The consumer owns it: do
- * not read or close it. A group member must also poll within max.poll.interval.ms, and commits automatically
- * only inside a poll. */
+/* Gets a file descriptor for poll(2), epoll or an event library.  It becomes readable when
+ * pst_consumer_poll may have something to return.  Then call pst_consumer_poll with a timeout of 0 until
+ * it returns PST_ERR_TIMED_OUT, which resets the descriptor.  The consumer owns the descriptor: do not
+ * read or close it.  A group member must still poll within max.poll.interval.ms, and automatic commits
+ * happen only during a poll. */
 PST_PUBLIC pst_err_t pst_consumer_fd(struct pst_consumer *consumer, int *ret_fd, struct pst_error *error);
-/* Header number `index` of a message that is still valid; false: it has no such header. */
+/* Gets the header at `index` of a message that is still valid.  Returns false if there is no such header. */
 PST_PUBLIC bool pst_message_header(const struct pst_message *message, size_t index, struct pst_header *ret);
 
 /* ---- consumer groups ----
  *
- * With group.id a consumer may subscribe to topics and shares their partitions with the group's other
- * members, whatever library they use; group.protocol chooses between Kafka's two protocols.  Joining,
- * heartbeats and the search for the coordinator happen in the background; what changes in the assignment is
- * carried out inside pst_consumer_poll, which then may take longer than its timeout.  A member that does not
- * poll for max.poll.interval.ms loses its partitions until it polls again; until then its commits are
- * refused, because others may have gone on from there.  What ends the membership for good (another member
- * with the same group.instance.id, no permission, ...) is returned once by poll; subscribing again joins
- * anew.
+ * A consumer with a group.id can subscribe to topics.  It then shares their partitions with the other
+ * members of the group, which may use any client library.  group.protocol selects the classic or the
+ * consumer (KIP-848) protocol.  The background thread finds the coordinator, joins and sends heartbeats.
+ * Assignment changes are applied inside pst_consumer_poll, which may then exceed its timeout.
  *
- * A partition starts at the group's committed offset, or where auto.offset.reset says.  With
- * enable.auto.commit, positions are committed every auto.commit.interval.ms, before partitions are given up,
- * and when the consumer is closed: everything poll gave out before the current call counts as processed. */
+ * A member that does not poll for max.poll.interval.ms loses its partitions until it polls again.  Until
+ * then its commits are rejected, because other members may have consumed further.  Poll returns a fatal
+ * membership error once, for example if another member has the same group.instance.id or authorization
+ * fails.  Subscribe again to rejoin.
+ *
+ * A partition starts at the group's committed offset, or else as set by auto.offset.reset.  With
+ * enable.auto.commit, positions are committed every auto.commit.interval.ms, before partitions are
+ * revoked, and when the consumer is closed.  Every record that an earlier poll returned counts as
+ * processed. */
 
 enum pst_rebalance {
-    PST_REBALANCE_ASSIGNED, /* these are new, and not read yet: a seek is in time */
-    PST_REBALANCE_REVOKED,  /* these go; a commit is still accepted */
-    PST_REBALANCE_LOST, /* these are gone, and another member may read them already: a commit is refused */
+    PST_REBALANCE_ASSIGNED, /* new partitions; none has been read yet, so the callback can seek */
+    PST_REBALANCE_REVOKED,  /* partitions about to be removed; the callback can still commit */
+    PST_REBALANCE_LOST,     /* partitions that another member may already own; commits fail */
 };
 
-/* Thread: the caller of poll, subscribe or close.  `partitions` is valid during the call; count may be 0 for
- * PST_REBALANCE_ASSIGNED: the rebalance brought nothing new.  It may commit, seek, pause and ask for
- * positions; it must not subscribe, assign, poll, close or free. */
+/* Called on the thread that calls poll, subscribe or close.  `partitions` is valid only during the call.
+ * With PST_REBALANCE_ASSIGNED, count is 0 if the rebalance added no partitions.  The callback may commit,
+ * seek, pause and get positions.  It must not subscribe, assign, poll, close or free. */
 typedef void (*pst_rebalance_fn)(struct pst_consumer *consumer, enum pst_rebalance event,
                                  const struct pst_partition_name *partitions, size_t count, void *arg);
 
-/* Joins the group for these topics, in place of earlier ones; they need not exist yet.  count 0: gives up all
- * partitions and leaves the group.  on_rebalance may be NULL.  PST_ERR_INVALID_CONFIG: no group.id. */
+/* Joins the group and subscribes to these topics, replacing any earlier subscription.  The topics need not
+ * exist yet.  If count is 0, the consumer revokes all partitions and leaves the group.  on_rebalance may
+ * be NULL.  Returns PST_ERR_INVALID_CONFIG if group.id is not set. */
 PST_PUBLIC pst_err_t pst_consumer_subscribe(struct pst_consumer *consumer, const char *const *topics,
                                             size_t count, pst_rebalance_fn on_rebalance, void *arg,
                                             struct pst_error *error);
-/* All topics whose whole name the pattern matches, also later ones; internal ones are left out.  The syntax
- * is RE2's (no back references, no look-around).  With the classic protocol metadata.max.age.ms is the time
- * until a new topic is found, and a bad pattern is PST_ERR_INVALID_ARGUMENT at once; with the consumer
- * protocol the broker matches the topics: poll returns the error of a bad one. */
+/* Subscribes to all current and future topics whose whole name matches the pattern, except internal
+ * topics.  The syntax is RE2 (no backreferences or lookaround).  With the classic protocol, finding a new
+ * topic takes up to metadata.max.age.ms, and this call returns PST_ERR_INVALID_ARGUMENT for an invalid
+ * pattern.  With the consumer protocol the broker matches the topics, and poll reports an invalid pattern. */
 PST_PUBLIC pst_err_t pst_consumer_subscribe_pattern(struct pst_consumer *consumer, const char *pattern,
                                                     pst_rebalance_fn on_rebalance, void *arg,
                                                     struct pst_error *error);
 
 struct pst_partitions {
-    const struct pst_partition_name *partitions; /* by topic and number */
+    const struct pst_partition_name *partitions; /* sorted by topic and partition */
     size_t count;
 };
 
-/* What is assigned now, by the group or by pst_consumer_assign.  Free it with pst_result_free. */
+/* Gets the current assignment, from the group or from pst_consumer_assign.  Free it with pst_result_free. */
 PST_PUBLIC pst_err_t pst_consumer_assignment(struct pst_consumer *consumer, const struct pst_partitions **ret,
                                              struct pst_error *error);
 
-/* Start from PST_COMMIT_INIT; the offset must be set.  A leader_epoch of 0 is committed only while this
- * client knows that the partition is in epoch 0, and as -1 otherwise, so a field left at zero cannot rewind
- * the group. */
+/* An offset to commit.  Start from PST_COMMIT_INIT, and set the topic, partition and offset.  A
+ * leader_epoch of 0 is committed only if the client knows that the partition is in epoch 0, and is
+ * otherwise sent as -1.  A field left at zero therefore cannot rewind the group. */
 struct pst_commit {
     const char *topic;
     int32_t partition;
-    int64_t offset;             /* of the next record to read: the last one processed + 1 */
-    int32_t leader_epoch;       /* of the last record processed; -1: not known */
-    const char *metadata;       /* a note kept with the offset; NULL: none */
+    int64_t offset;             /* the next offset to read: the last processed offset + 1 */
+    int32_t leader_epoch;       /* of the last processed record; -1 if unknown */
+    const char *metadata;       /* stored with the offset; may be NULL */
     struct pst_outcome outcome; /* set by the call */
 };
 
@@ -438,20 +461,21 @@ struct pst_commit {
         }                                                                                                    \
     }
 
-/* Commits for the group and waits, also for the consumer to join where it has just subscribed.  commits NULL:
- * the positions of all assigned partitions.  Returns the first failure among the outcomes.  KAFKA's
- * UNKNOWN_MEMBER_ID, ILLEGAL_GENERATION and the like: the partitions belong to another member by now, or were
- * given up by unsubscribing.  A consumer that was assigned by hand is no member: its commits are refused
+/* Commits offsets and blocks until the coordinator responds.  A consumer that has just subscribed first
+ * waits until it has joined.  If commits is NULL, commits the positions of all assigned partitions.
+ * Returns the first error among the outcomes.  Kafka errors such as UNKNOWN_MEMBER_ID and
+ * ILLEGAL_GENERATION mean that the partitions now belong to another member, or that the consumer has
+ * unsubscribed.  A consumer that uses pst_consumer_assign is not a member, so its commits are rejected
  * while the group has members. */
 PST_PUBLIC pst_err_t pst_consumer_commit(struct pst_consumer *consumer, struct pst_commit *commits,
                                          size_t count, int64_t timeout_ms, struct pst_error *error);
 
-/* Called once for each commit, by a later call of poll, commit or close.  code: the first failure among the
- * outcomes.  `commits` is valid during the call. */
+/* Called once for each asynchronous commit, from a later poll or close.  `code` is the first error among
+ * the outcomes.  `commits` is valid only during the call. */
 typedef void (*pst_commit_fn)(struct pst_consumer *consumer, pst_err_t code, const struct pst_commit *commits,
                               size_t count, void *arg);
 
-/* The same without waiting, tried once.  on_commit may be NULL. */
+/* Like pst_consumer_commit, but does not block and does not retry.  on_commit may be NULL. */
 PST_PUBLIC pst_err_t pst_consumer_commit_async(struct pst_consumer *consumer,
                                                const struct pst_commit *commits, size_t count,
                                                pst_commit_fn on_commit, void *arg, struct pst_error *error);
@@ -460,68 +484,74 @@ struct pst_group_offset {
     const char *topic;
     int32_t partition;
     pst_err_t code;
-    int64_t offset;       /* -1: none is committed */
-    int32_t leader_epoch; /* -1: not known */
+    int64_t offset;       /* -1 if no offset is committed */
+    int32_t leader_epoch; /* -1 if unknown */
     const char *metadata; /* never NULL */
 };
 
 struct pst_group_offsets {
-    const struct pst_group_offset *offsets; /* by topic and partition */
+    const struct pst_group_offset *offsets; /* sorted by topic and partition */
     size_t count;
 };
 
-/* What the group has committed.  partitions NULL: for those assigned now.  Free it with pst_result_free. */
+/* Gets the group's committed offsets for these partitions, or for the assigned partitions if `partitions`
+ * is NULL.  Free the result with pst_result_free. */
 PST_PUBLIC pst_err_t pst_consumer_committed(struct pst_consumer *consumer,
                                             const struct pst_partition_name *partitions, size_t count,
                                             int64_t timeout_ms, const struct pst_group_offsets **ret,
                                             struct pst_error *error);
 
-/* The identity of this consumer in its group.  After it has lost its place this is its former identity, and
- * commits with it are refused. */
+/* The consumer's identity in its group.  After the consumer has lost its membership, this is its former
+ * identity, and commits that use it are rejected. */
 struct pst_membership {
     const char *group_id;
-    const char *member_id;   /* "": never a member, or assigned by hand since */
-    const char *instance_id; /* NULL: a dynamic member */
-    int32_t generation;      /* or member epoch; -1: the same */
+    const char *member_id;   /* "" if it never joined, or has used pst_consumer_assign since */
+    const char *instance_id; /* NULL for a dynamic member */
+    int32_t generation;      /* or the member epoch; -1 whenever member_id is "" */
 };
 
-/* Free it with pst_result_free. */
+/* Gets the identity to pass to pst_transaction_send_offsets.  Free it with pst_result_free. */
 PST_PUBLIC pst_err_t pst_consumer_membership(struct pst_consumer *consumer, const struct pst_membership **ret,
                                              struct pst_error *error);
 
-/* Commits (enable.auto.commit), gives up all partitions and leaves the group at once, so that the others need
- * not wait for session.timeout.ms; waits for that at most timeout_ms.  Afterwards only pst_consumer_free may
- * be called, which otherwise does the same, for a few seconds at most.  A static member (group.instance.id)
- * keeps its place until its session times out.  PST_ERR_TIMED_OUT: closed all the same. */
+/* Commits (with enable.auto.commit), revokes all partitions and leaves the group, so that the other
+ * members need not wait for session.timeout.ms.  Blocks for at most timeout_ms; the consumer is closed
+ * even if the result is PST_ERR_TIMED_OUT.  A static member (group.instance.id) stays in the group until
+ * its session times out.  Afterwards, only pst_consumer_free may be called.  pst_consumer_free closes a
+ * consumer that is still open, which blocks for at most a few seconds. */
 PST_PUBLIC pst_err_t pst_consumer_close(struct pst_consumer *consumer, int64_t timeout_ms,
                                         struct pst_error *error);
 
-/* ---- administration: each call waits for its answer, at most timeout_ms ----
+/* ---- administration ----
  *
- * Calls about several items return 0 when a broker answered; each item then has its own code and text.  They
- * return an error when no broker answered (PST_ERR_TIMED_OUT, PST_ERR_TRANSPORT, PST_ERR_UNSUPPORTED, ...);
- * the items are then untouched.  Structures returned through a pointer are freed with pst_result_free, whole.
- * Requests that must go to a partition's leader or to the controller find them and follow them when they
- * move. */
+ * Each call blocks until it has a response, for at most timeout_ms.  Requests that must go to a
+ * partition's leader or to the controller are routed there, and retried if the leader or controller
+ * changes.
+ *
+ * A call that takes several items returns 0 if a broker responded.  Check each item's own code and text.
+ * The call returns an error if no broker responded (PST_ERR_TIMED_OUT, PST_ERR_TRANSPORT,
+ * PST_ERR_UNSUPPORTED, ...).  Do not rely on the items' outcomes in that case.
+ *
+ * Free a result that is returned through a pointer with one call of pst_result_free. */
 
-/* Any structure an administration call returned; NULL is fine. */
+/* Frees a result and everything that it points to.  Accepts NULL. */
 PST_PUBLIC void pst_result_free(const void *result);
 
 #define PST_UUID_BYTES 16
 
 struct pst_setting {
     const char *name;
-    const char *value; /* NULL: null */
+    const char *value; /* NULL for a null value */
 };
 
 struct pst_new_topic {
     const char *name;
-    int32_t partitions;                 /* -1: the broker's default */
-    int16_t replication_factor;         /* -1: the broker's default */
+    int32_t partitions;                 /* -1 for the broker's default */
+    int16_t replication_factor;         /* -1 for the broker's default */
     const struct pst_setting *settings; /* topic configs */
     size_t setting_count;
     struct pst_outcome outcome;       /* set by the call */
-    uint8_t topic_id[PST_UUID_BYTES]; /* set by the call; zeros: not told */
+    uint8_t topic_id[PST_UUID_BYTES]; /* set by the call; zeros if not reported */
 };
 
 #define PST_NEW_TOPIC_INIT                                                                                   \
@@ -532,8 +562,8 @@ struct pst_new_topic {
         }                                                                                                    \
     }
 
-/* After a success this call, pst_delete_topics and pst_create_partitions wait up to two seconds, within
- * timeout_ms, until every broker shows the change. */
+/* Creates topics.  After a success, this call, pst_delete_topics and pst_create_partitions wait until
+ * every broker's metadata shows the change, for up to two seconds within timeout_ms. */
 PST_PUBLIC pst_err_t pst_create_topics(struct pst_client *client, struct pst_new_topic *topics, size_t count,
                                        bool validate_only, int64_t timeout_ms, struct pst_error *error);
 
@@ -556,9 +586,9 @@ PST_PUBLIC pst_err_t pst_create_partitions(struct pst_client *client, struct pst
                                            struct pst_error *error);
 
 struct pst_partition_info {
-    pst_err_t code; /* LEADER_NOT_AVAILABLE and the like */
+    pst_err_t code; /* such as LEADER_NOT_AVAILABLE */
     int32_t partition;
-    int32_t leader; /* broker id, -1: none */
+    int32_t leader; /* broker id; -1 if there is no leader */
     int32_t leader_epoch;
     const int32_t *replicas;
     size_t replica_count;
@@ -569,20 +599,20 @@ struct pst_partition_info {
 };
 
 struct pst_topic_info {
-    pst_err_t code;                   /* UNKNOWN_TOPIC_OR_PARTITION and the like */
-    const char *name;                 /* NULL: the broker knows none (asked by id) */
-    uint8_t topic_id[PST_UUID_BYTES]; /* zeros: the broker has no topic ids */
+    pst_err_t code;                   /* such as UNKNOWN_TOPIC_OR_PARTITION */
+    const char *name;                 /* NULL if the broker sent no name */
+    uint8_t topic_id[PST_UUID_BYTES]; /* zeros if the broker has no topic ids */
     bool internal;
-    const struct pst_partition_info *partitions; /* ascending */
+    const struct pst_partition_info *partitions; /* sorted by partition */
     size_t partition_count;
 };
 
 struct pst_topics {
-    const struct pst_topic_info *topics; /* by name */
+    const struct pst_topic_info *topics; /* sorted by name */
     size_t count;
 };
 
-/* count 0: all topics.  Never creates a topic. */
+/* Describes the named topics, or all topics if count is 0.  Never auto-creates a topic. */
 PST_PUBLIC pst_err_t pst_describe_topics(struct pst_client *client, const char *const *names, size_t count,
                                          int64_t timeout_ms, const struct pst_topics **ret,
                                          struct pst_error *error);
@@ -591,34 +621,34 @@ struct pst_broker_info {
     int32_t id;
     const char *host;
     int32_t port;
-    const char *rack; /* NULL: none */
+    const char *rack; /* NULL if it has none */
 };
 
 struct pst_cluster {
-    const char *cluster_id;                /* NULL: not told */
-    int32_t controller;                    /* broker id, -1: not known */
-    const struct pst_broker_info *brokers; /* by id */
+    const char *cluster_id;                /* NULL if not reported */
+    int32_t controller;                    /* broker id; -1 if unknown */
+    const struct pst_broker_info *brokers; /* sorted by id */
     size_t broker_count;
 };
 
 PST_PUBLIC pst_err_t pst_describe_cluster(struct pst_client *client, int64_t timeout_ms,
                                           const struct pst_cluster **ret, struct pst_error *error);
 
-/* A controller, or a broker that reads the controllers' log. */
+/* A controller (voter), or a broker that replicates the metadata log (observer). */
 struct pst_quorum_node {
     int32_t id;
-    int64_t end_offset;   /* of its copy of the log */
-    int64_t fetched_ms;   /* when it last fetched, by the active controller's clock; -1: not told */
-    int64_t caught_up_ms; /* when it last had everything; -1: not told */
+    int64_t end_offset;   /* log end offset of its replica */
+    int64_t fetched_ms;   /* time of its last fetch, by the active controller's clock; -1 if not reported */
+    int64_t caught_up_ms; /* when it was last caught up; -1 if not reported */
 };
 
 struct pst_quorum {
-    int32_t leader; /* the active controller, -1: none */
+    int32_t leader; /* the active controller; -1 if there is none */
     int32_t leader_epoch;
     int64_t high_watermark;
-    const struct pst_quorum_node *voters; /* the controllers, by id */
+    const struct pst_quorum_node *voters; /* the controllers, sorted by id */
     size_t voter_count;
-    const struct pst_quorum_node *observers; /* by id */
+    const struct pst_quorum_node *observers; /* sorted by id */
     size_t observer_count;
 };
 
@@ -629,14 +659,14 @@ PST_PUBLIC pst_err_t pst_describe_quorum(struct pst_client *client, int64_t time
 struct pst_reassignment {
     const char *topic;
     int32_t partition;
-    const int32_t *adding; /* brokers that copy it */
+    const int32_t *adding; /* brokers that are getting a replica */
     size_t adding_count;
-    const int32_t *removing; /* those that give it up afterwards */
+    const int32_t *removing; /* brokers that will lose their replica */
     size_t removing_count;
 };
 
 struct pst_reassignments {
-    const struct pst_reassignment *items; /* by topic and partition */
+    const struct pst_reassignment *items; /* sorted by topic and partition */
     size_t count;
 };
 
@@ -664,24 +694,24 @@ enum pst_config_source {
     PST_SOURCE_GROUP = 8,
 };
 
-/* "topic", "broker-static", "default" ...; never NULL. */
+/* Returns the name of a source, such as "topic", "broker-static" or "default".  Never returns NULL. */
 PST_PUBLIC const char *pst_config_source_name(int source);
 
 struct pst_config_synonym {
     const char *name;
-    const char *value; /* NULL: null or sensitive */
+    const char *value; /* NULL if the value is null or sensitive */
     int source;        /* enum pst_config_source */
 };
 
 struct pst_config_value {
     const char *name;
-    const char *value; /* NULL: null or sensitive */
+    const char *value; /* NULL if the value is null or sensitive */
     int source;        /* enum pst_config_source */
     bool read_only;
     bool sensitive;
-    int type; /* Kafka's: 1 boolean, 2 string, 3 int, 4 short, 5 long, 6 double, 7 list, 8 class, 9 password
-               */
-    const char *doc; /* NULL: not asked for or not told */
+    /* as in Kafka: 1 boolean, 2 string, 3 int, 4 short, 5 long, 6 double, 7 list, 8 class, 9 password */
+    int type;
+    const char *doc; /* NULL if not requested or not reported */
     const struct pst_config_synonym *synonyms;
     size_t synonym_count;
 };
@@ -696,12 +726,12 @@ struct pst_resource_configs {
     const char *name;
     pst_err_t code;
     const char *text;                      /* never NULL */
-    const struct pst_config_value *values; /* by name */
+    const struct pst_config_value *values; /* sorted by name */
     size_t value_count;
 };
 
 struct pst_configs {
-    const struct pst_resource_configs *resources; /* in the order asked */
+    const struct pst_resource_configs *resources; /* in the order requested */
     size_t count;
 };
 
@@ -712,8 +742,8 @@ PST_PUBLIC pst_err_t pst_describe_configs(struct pst_client *client, const struc
 
 enum pst_config_op {
     PST_CONFIG_SET = 0,
-    PST_CONFIG_DELETE = 1, /* back to the default */
-    PST_CONFIG_APPEND = 2, /* to a list */
+    PST_CONFIG_DELETE = 1, /* reverts to the default */
+    PST_CONFIG_APPEND = 2, /* appends to a list */
     PST_CONFIG_SUBTRACT = 3,
 };
 
@@ -731,32 +761,30 @@ struct pst_resource_changes {
     struct pst_outcome outcome; /* set by the call */
 };
 
-/* Only what is named changes (IncrementalAlterConfigs). */
+/* Changes only the named settings (IncrementalAlterConfigs). */
 PST_PUBLIC pst_err_t pst_alter_configs(struct pst_client *client, struct pst_resource_changes *resources,
                                        size_t count, bool validate_only, int64_t timeout_ms,
                                        struct pst_error *error);
 
-#define PST_TIME_LATEST                                                                                      \
-    (-1) /* the end: high watermark, or last stable offset when isolation is committed                       \
-          */
-#define PST_TIME_EARLIEST      (-2) /* the log start */
+#define PST_TIME_LATEST        (-1) /* the high watermark; read_committed: the last stable offset */
+#define PST_TIME_EARLIEST      (-2) /* the log start offset */
 #define PST_TIME_MAX_TIMESTAMP (-3) /* the record with the largest timestamp */
 
 struct pst_offset_query {
     const char *topic;
     int32_t partition;
-    int64_t timestamp_ms; /* 0 and up: first record at or after it; or PST_TIME_* */
+    int64_t timestamp_ms; /* finds the first record at or after this time; or PST_TIME_* */
     /* set by the call */
     struct pst_outcome outcome;
-    int64_t offset;              /* -1: no such record */
-    int64_t record_timestamp_ms; /* -1: none */
-    int32_t leader_epoch;        /* -1: not told */
+    int64_t offset;              /* -1 if there is no such record */
+    int64_t record_timestamp_ms; /* -1 if there is none */
+    int32_t leader_epoch;        /* -1 if not reported */
 };
 
-/* isolation.level of the client decides what "end" is. */
+/* Looks up offsets.  The client's isolation.level determines the result of PST_TIME_LATEST. */
 PST_PUBLIC pst_err_t pst_list_offsets(struct pst_client *client, struct pst_offset_query *queries,
                                       size_t count, int64_t timeout_ms, struct pst_error *error);
-/* Log start and end of one partition. */
+/* Gets the earliest and the latest offset of one partition from its leader. */
 PST_PUBLIC pst_err_t pst_watermarks(struct pst_client *client, const char *topic, int32_t partition,
                                     int64_t timeout_ms, int64_t *ret_low, int64_t *ret_high,
                                     struct pst_error *error);
@@ -764,10 +792,10 @@ PST_PUBLIC pst_err_t pst_watermarks(struct pst_client *client, const char *topic
 struct pst_record_deletion {
     const char *topic;
     int32_t partition;
-    int64_t before_offset; /* records below go; -1: all up to the high watermark */
+    int64_t before_offset; /* deletes the records below this offset; -1 for the high watermark */
     /* set by the call */
     struct pst_outcome outcome;
-    int64_t low_watermark; /* the new log start; -1: failed */
+    int64_t low_watermark; /* the new log start offset; -1 on failure */
 };
 
 PST_PUBLIC pst_err_t pst_delete_records(struct pst_client *client, struct pst_record_deletion *deletions,
@@ -778,16 +806,17 @@ struct pst_replica_size {
     int32_t partition;
     int64_t size_bytes;
     int64_t offset_lag;
-    bool future; /* being moved to this directory */
-    bool mapped; /* busy: batches are copied into mapped memory, not written; Penstock's brokers tell */
+    bool future; /* the replica is being moved to this directory */
+    /* the partition is busy, so the broker appends through mapped memory; only Penstock reports this */
+    bool mapped;
 };
 
 struct pst_log_dir {
     int32_t broker;
     pst_err_t code;
     const char *path;
-    int64_t total_bytes;  /* of the volume; -1: not told */
-    int64_t usable_bytes; /* -1: not told */
+    int64_t total_bytes;  /* of the volume; -1 if not reported */
+    int64_t usable_bytes; /* -1 if not reported */
     const struct pst_replica_size *replicas;
     size_t replica_count;
 };
@@ -795,10 +824,10 @@ struct pst_log_dir {
 struct pst_log_dirs {
     const struct pst_log_dir *dirs;
     size_t count;
-    const bool *cordoned; /* for each of them: it gets no new replicas */
+    const bool *cordoned; /* one per directory: true if it accepts no new replicas */
 };
 
-/* broker -1: all of them. */
+/* Describes the log directories of one broker, or of all brokers if `broker` is -1. */
 PST_PUBLIC pst_err_t pst_describe_log_dirs(struct pst_client *client, int32_t broker, int64_t timeout_ms,
                                            const struct pst_log_dirs **ret, struct pst_error *error);
 
@@ -808,7 +837,7 @@ struct pst_producer_state {
     int32_t last_sequence;
     int64_t last_timestamp_ms;
     int32_t coordinator_epoch;
-    int64_t transaction_start_offset; /* -1: no open transaction */
+    int64_t transaction_start_offset; /* -1 if no transaction is open */
 };
 
 struct pst_partition_producers {
@@ -821,7 +850,7 @@ struct pst_partition_producers {
 };
 
 struct pst_producers {
-    const struct pst_partition_producers *partitions; /* in the order asked */
+    const struct pst_partition_producers *partitions; /* in the order requested */
     size_t count;
 };
 
@@ -834,44 +863,44 @@ PST_PUBLIC pst_err_t pst_describe_producers(struct pst_client *client,
 
 struct pst_group_listing {
     const char *group_id;
-    const char *protocol_type; /* "consumer", "connect", ...; "": only offsets are committed */
-    const char *state;         /* "Stable", "Empty", ...; "": the broker is too old to say */
-    const char *type;          /* "classic", "consumer", ...; "": the same */
+    const char *protocol_type; /* "consumer", "connect", ...; "" if the group only stores offsets */
+    const char *state;         /* "Stable", "Empty", ...; "" if the broker is too old to report it */
+    const char *type;          /* "classic", "consumer", ...; "" if the broker is too old to report it */
 };
 
 struct pst_group_list {
-    const struct pst_group_listing *groups; /* by id */
+    const struct pst_group_listing *groups; /* sorted by id */
     size_t count;
 };
 
-/* Of all brokers. */
+/* Lists the groups of all brokers. */
 PST_PUBLIC pst_err_t pst_list_groups(struct pst_client *client, int64_t timeout_ms,
                                      const struct pst_group_list **ret, struct pst_error *error);
 
 struct pst_group_member {
     const char *member_id;
-    const char *instance_id; /* NULL: a dynamic member */
+    const char *instance_id; /* NULL for a dynamic member */
     const char *client_id;
     const char *host;
-    const struct pst_partition_name *partitions; /* by topic and number */
+    const struct pst_partition_name *partitions; /* sorted by topic and partition */
     size_t partition_count;
 };
 
 struct pst_group_info {
     const char *group_id;
-    pst_err_t code;                         /* GROUP_ID_NOT_FOUND, GROUP_AUTHORIZATION_FAILED and the like */
+    pst_err_t code;                         /* such as GROUP_ID_NOT_FOUND, GROUP_AUTHORIZATION_FAILED */
     const char *text;                       /* never NULL */
     const char *type;                       /* "classic" or "consumer" */
-    const char *state;                      /* "Stable", "Empty", "Dead" (there is no such group), ... */
-    const char *assignor;                   /* "": none */
+    const char *state;                      /* "Stable", "Empty", ...; "Dead" if it does not exist */
+    const char *assignor;                   /* "" if there is none */
     int32_t coordinator;                    /* broker id */
-    int32_t epoch;                          /* consumer groups; -1: not told */
-    const struct pst_group_member *members; /* by id */
+    int32_t epoch;                          /* the group epoch; -1 for a classic group */
+    const struct pst_group_member *members; /* sorted by id */
     size_t member_count;
 };
 
 struct pst_group_infos {
-    const struct pst_group_info *groups; /* in the order asked */
+    const struct pst_group_info *groups; /* in the order requested */
     size_t count;
 };
 
@@ -884,17 +913,18 @@ struct pst_group_removal {
     struct pst_outcome outcome; /* set by the call */
 };
 
-/* Only groups without members can be deleted (NON_EMPTY_GROUP). */
+/* Deletes groups.  A group that has members fails with NON_EMPTY_GROUP. */
 PST_PUBLIC pst_err_t pst_delete_groups(struct pst_client *client, struct pst_group_removal *groups,
                                        size_t count, int64_t timeout_ms, struct pst_error *error);
 
-/* What a group has committed.  partitions NULL: everything. */
+/* Gets a group's committed offsets for these partitions, or for all if `partitions` is NULL. */
 PST_PUBLIC pst_err_t pst_group_offsets(struct pst_client *client, const char *group_id,
                                        const struct pst_partition_name *partitions, size_t count,
                                        int64_t timeout_ms, const struct pst_group_offsets **ret,
                                        struct pst_error *error);
 
-/* Commits in the name of a group that has no members (else UNKNOWN_MEMBER_ID); makes the group if need be. */
+/* Sets a group's committed offsets, and creates the group if necessary.  If the group has members, the
+ * outcomes are UNKNOWN_MEMBER_ID. */
 PST_PUBLIC pst_err_t pst_alter_group_offsets(struct pst_client *client, const char *group_id,
                                              struct pst_commit *commits, size_t count, int64_t timeout_ms,
                                              struct pst_error *error);
@@ -905,71 +935,71 @@ struct pst_offset_removal {
     struct pst_outcome outcome; /* set by the call */
 };
 
-/* Of topics no member subscribes to (GROUP_SUBSCRIBED_TO_TOPIC). */
+/* Deletes committed offsets.  A topic that a member subscribes to fails with GROUP_SUBSCRIBED_TO_TOPIC. */
 PST_PUBLIC pst_err_t pst_delete_group_offsets(struct pst_client *client, const char *group_id,
                                               struct pst_offset_removal *removals, size_t count,
                                               int64_t timeout_ms, struct pst_error *error);
 
 struct pst_member_removal {
-    const char *member_id;      /* NULL: the instance id decides */
-    const char *instance_id;    /* NULL: a dynamic member */
+    const char *member_id;      /* NULL to identify the member by instance_id */
+    const char *instance_id;    /* NULL for a dynamic member */
     struct pst_outcome outcome; /* set by the call */
 };
 
-/* Makes members leave; those that live will join again. */
+/* Removes members from a group.  Members that are still running will rejoin. */
 PST_PUBLIC pst_err_t pst_remove_group_members(struct pst_client *client, const char *group_id,
                                               struct pst_member_removal *members, size_t count,
                                               int64_t timeout_ms, struct pst_error *error);
 
-/* ---- administration of users, permissions and quotas ---- */
+/* ---- administration of users, ACLs and quotas ---- */
 
 enum pst_scram_mechanism {
     PST_SCRAM_SHA_256 = 1,
     PST_SCRAM_SHA_512 = 2,
 };
 
-/* "SCRAM-SHA-256"; NULL: no such mechanism.  Static. */
+/* Returns a static name such as "SCRAM-SHA-256", or NULL for an unknown mechanism. */
 PST_PUBLIC const char *pst_scram_name(int mechanism);
 
 struct pst_credential {
     int mechanism;      /* enum pst_scram_mechanism */
-    int32_t iterations; /* times the password is hashed */
+    int32_t iterations; /* iteration count of the password hash */
 };
 
 struct pst_user {
     const char *name;
-    pst_err_t code;                           /* RESOURCE_NOT_FOUND: it has no SCRAM password */
+    pst_err_t code;                           /* RESOURCE_NOT_FOUND if it has no SCRAM credentials */
     const char *text;                         /* never NULL */
-    const struct pst_credential *credentials; /* by mechanism; brokers never tell the password */
+    const struct pst_credential *credentials; /* sorted by mechanism; never includes the password */
     size_t credential_count;
 };
 
 struct pst_users {
-    const struct pst_user *users; /* by name */
+    const struct pst_user *users; /* sorted by name */
     size_t count;
 };
 
-/* Users who can log in by SCRAM.  count 0: all. */
+/* Describes the SCRAM credentials of the named users, or of all users if count is 0. */
 PST_PUBLIC pst_err_t pst_describe_users(struct pst_client *client, const char *const *names, size_t count,
                                         int64_t timeout_ms, const struct pst_users **ret,
                                         struct pst_error *error);
 
-#define PST_SCRAM_ITERATIONS 4096 /* the fewest that brokers take; they take 16384 at most */
+#define PST_SCRAM_ITERATIONS 4096 /* the minimum that brokers accept; the maximum is 16384 */
 
 struct pst_password_change {
     const char *user;
-    int mechanism;              /* enum pst_scram_mechanism; a password is for one */
-    int32_t iterations;         /* 0: PST_SCRAM_ITERATIONS */
-    const char *password;       /* NULL: the user's password for this mechanism is deleted */
+    int mechanism;              /* enum pst_scram_mechanism; each has its own password */
+    int32_t iterations;         /* 0 for PST_SCRAM_ITERATIONS */
+    const char *password;       /* NULL deletes the user's credentials for this mechanism */
     struct pst_outcome outcome; /* set by the call */
 };
 
-/* Makes users, changes their passwords, deletes them.  A password is hashed here, with a new salt, and does
- * not leave this process. */
+/* Creates, changes and deletes SCRAM credentials.  The library hashes each password with a new salt, so
+ * the password itself never leaves this process. */
 PST_PUBLIC pst_err_t pst_alter_users(struct pst_client *client, struct pst_password_change *changes,
                                      size_t count, int64_t timeout_ms, struct pst_error *error);
 
-/* Access control entries, numbered as in Kafka's protocol.  ..._ANY are for filters. */
+/* ACLs.  The values are those of the Kafka protocol.  The ..._ANY values are only for filters. */
 enum pst_acl_resource {
     PST_ACL_RESOURCE_ANY = 1,
     PST_ACL_TOPIC = 2,
@@ -982,9 +1012,9 @@ enum pst_acl_resource {
 
 enum pst_acl_pattern {
     PST_ACL_PATTERN_ANY = 1,
-    PST_ACL_MATCH = 2,    /* in filters: every entry that covers the name */
-    PST_ACL_LITERAL = 3,  /* this name; "*": all */
-    PST_ACL_PREFIXED = 4, /* names that begin so */
+    PST_ACL_MATCH = 2,    /* only in filters: every ACL that applies to the name */
+    PST_ACL_LITERAL = 3,  /* exactly this name, or all names with "*" */
+    PST_ACL_PREFIXED = 4, /* names with this prefix */
 };
 
 enum pst_acl_operation {
@@ -1011,25 +1041,26 @@ enum pst_acl_permission {
     PST_ACL_ALLOW = 3,
 };
 
-/* Kafka's words: "TRANSACTIONAL_ID", "PREFIXED", "DESCRIBE_CONFIGS", "ALLOW".  NULL: no such value; they are
- * without gaps from 1 on.  Static. */
+/* These functions return Kafka's name for a value, such as "TRANSACTIONAL_ID", "PREFIXED",
+ * "DESCRIBE_CONFIGS" or "ALLOW", or NULL for an unknown value.  Values are consecutive from 1.  The
+ * strings are static. */
 PST_PUBLIC const char *pst_acl_resource_name(int resource);
 PST_PUBLIC const char *pst_acl_pattern_name(int pattern);
 PST_PUBLIC const char *pst_acl_operation_name(int operation);
 PST_PUBLIC const char *pst_acl_permission_name(int permission);
 
-/* One entry, or a filter that finds some. */
+/* One ACL, or a filter for ACLs.  In a filter, a NULL string matches any value. */
 struct pst_acl {
     int resource;          /* enum pst_acl_resource */
     int pattern;           /* enum pst_acl_pattern */
-    const char *name;      /* of the resource; NULL in a filter: any */
-    const char *principal; /* "User:alice", "User:*"; NULL in a filter: any */
-    const char *host;      /* an address, or "*"; NULL in a filter: any */
+    const char *name;      /* of the resource */
+    const char *principal; /* such as "User:alice" or "User:*" */
+    const char *host;      /* an IP address, or "*" */
     int operation;         /* enum pst_acl_operation */
     int permission;        /* enum pst_acl_permission */
 };
 
-/* A filter that finds every entry. */
+/* A filter that matches every ACL. */
 #define PST_ACL_FILTER_INIT                                                                                  \
     {                                                                                                        \
         PST_ACL_RESOURCE_ANY, PST_ACL_PATTERN_ANY, NULL, NULL, NULL, PST_ACL_OPERATION_ANY,                  \
@@ -1037,7 +1068,7 @@ struct pst_acl {
     }
 
 struct pst_acls {
-    const struct pst_acl *acls; /* by resource, name and principal */
+    const struct pst_acl *acls; /* sorted by resource, name, pattern and principal */
     size_t count;
 };
 
@@ -1050,19 +1081,19 @@ struct pst_new_acl {
     struct pst_outcome outcome; /* set by the call */
 };
 
-/* One that exists already is no failure. */
+/* Creates ACLs.  An ACL that already exists is not an error. */
 PST_PUBLIC pst_err_t pst_create_acls(struct pst_client *client, struct pst_new_acl *acls, size_t count,
                                      int64_t timeout_ms, struct pst_error *error);
 
 struct pst_acl_deletion {
-    pst_err_t code;             /* the first failure; 0: all that the filter has found are deleted */
+    pst_err_t code;             /* the first error; 0 if all matching ACLs were deleted */
     const char *text;           /* never NULL */
-    const struct pst_acl *acls; /* deleted */
+    const struct pst_acl *acls; /* the deleted ACLs */
     size_t acl_count;
 };
 
 struct pst_acl_deletions {
-    const struct pst_acl_deletion *filters; /* in the order given */
+    const struct pst_acl_deletion *filters; /* in the order requested */
     size_t count;
 };
 
@@ -1070,10 +1101,10 @@ PST_PUBLIC pst_err_t pst_delete_acls(struct pst_client *client, const struct pst
                                      int64_t timeout_ms, const struct pst_acl_deletions **ret,
                                      struct pst_error *error);
 
-#define PST_QUOTA_DEFAULT "" /* the quota of all who have none of their own */
+#define PST_QUOTA_DEFAULT "" /* as a name: the default for entities without a quota of their own */
 
-/* Whose quota: a user's, a client id's, one of both together, or an IP address's alone.  NULL: it does not
- * depend on that. */
+/* What a quota applies to: a user, a client id, a combination of both, or only an IP address.  Fields that
+ * are not part of the entity are NULL. */
 struct pst_quota_entity {
     const char *user;
     const char *client_id;
@@ -1088,24 +1119,25 @@ struct pst_quota {
 
 struct pst_quota_entry {
     struct pst_quota_entity entity;
-    const struct pst_quota *quotas; /* by key */
+    const struct pst_quota *quotas; /* sorted by key */
     size_t quota_count;
 };
 
 struct pst_quotas {
-    const struct pst_quota_entry *entries; /* by user, client id and address */
+    const struct pst_quota_entry *entries; /* sorted by user, client id and address */
     size_t count;
 };
 
-/* filter NULL: all quotas.  Else those whose entity has these names; what is NULL in it may be anything. */
+/* Gets the quotas whose entity matches the filter.  A NULL field matches anything, and a NULL filter
+ * matches all quotas. */
 PST_PUBLIC pst_err_t pst_describe_quotas(struct pst_client *client, const struct pst_quota_entity *filter,
                                          int64_t timeout_ms, const struct pst_quotas **ret,
                                          struct pst_error *error);
 
 struct pst_quota_change {
     const char *key;
-    bool remove;  /* the quota no longer exists; value means nothing */
-    double value; /* above 0 */
+    bool remove;  /* deletes the quota; `value` is ignored */
+    double value; /* must be positive */
 };
 
 struct pst_quota_changes {
@@ -1115,7 +1147,7 @@ struct pst_quota_changes {
     struct pst_outcome outcome; /* set by the call */
 };
 
-/* Quotas that are not named stay as they are. */
+/* Changes only the named quotas. */
 PST_PUBLIC pst_err_t pst_alter_quotas(struct pst_client *client, struct pst_quota_changes *entities,
                                       size_t count, bool validate_only, int64_t timeout_ms,
                                       struct pst_error *error);
@@ -1124,18 +1156,18 @@ struct pst_api_range {
     int16_t key;
     int16_t version_min;
     int16_t version_max;
-    const char *name; /* "Produce"; NULL: an API this library does not know */
+    const char *name; /* such as "Produce"; NULL if the library does not know the API */
 };
 
 struct pst_api_versions {
-    int32_t broker;                   /* its id; -1: asked through a bootstrap address */
-    const char *address;              /* "host:port" asked */
+    int32_t broker;                   /* its id; -1 if it was reached through a bootstrap address */
+    const char *address;              /* the "host:port" that the request went to */
     int64_t round_trip_us;            /* of this request */
-    const struct pst_api_range *apis; /* by key */
+    const struct pst_api_range *apis; /* sorted by key */
     size_t count;
 };
 
-/* Asks anew each time.  broker -1: whichever can be reached. */
+/* Sends a new ApiVersions request to one broker, or to any reachable broker if `broker` is -1. */
 PST_PUBLIC pst_err_t pst_api_versions(struct pst_client *client, int32_t broker, int64_t timeout_ms,
                                       const struct pst_api_versions **ret, struct pst_error *error);
 
