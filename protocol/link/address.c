@@ -4,7 +4,7 @@
 
 #define DEFAULT_PORT 9092
 
-/* Takes "PLAINTEXT://" off. */
+/* Removes and returns a prefix such as "PLAINTEXT://". */
 static struct str parse_protocol(struct str *text)
 {
     const char *end = memmem(text->at, text->length, "://", 3);

@@ -1,19 +1,20 @@
-/* Addresses of brokers as people write them: "host:port, host, [v6]:port, PLAINTEXT://host:port".  Pure. */
+/* Parses broker addresses as users write them: "host:port, host, [v6]:port, PLAINTEXT://host:port".  The
+ * functions are pure. */
 #ifndef PENSTOCK_PROTOCOL_LINK_ADDRESS_H
 #define PENSTOCK_PROTOCOL_LINK_ADDRESS_H
 
 #include "common/str.h"
 
 struct address {
-    struct str text;     /* all of it */
-    struct str protocol; /* or the listener's name, as in server.properties; null: none was written */
+    struct str text;     /* the whole address */
+    struct str protocol; /* or a listener name, as in server.properties; null if absent */
     struct str host;
-    uint16_t port; /* without one: 9092; 0: the text is no address */
+    uint16_t port; /* 9092 if absent; 0 if the address is invalid */
 };
 
-/* The next one of a list; false: there is none. */
+/* Parses the next address of a list.  Returns false at the end. */
 bool address_next(const char **at, struct address *ret);
-/* "host:port", for the caller to free; NULL: out of memory. */
+/* Returns "host:port", which the caller frees, or NULL if memory runs out. */
 char *address_text(const char *host, uint16_t port);
 
 #endif

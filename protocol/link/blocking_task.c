@@ -11,10 +11,10 @@
 
 struct asides {
     pthread_mutex_t lock;
-    pthread_cond_t ended; /* a brief one */
-    struct mailbox *box;  /* NULL: closed */
+    pthread_cond_t ended; /* signalled when a task ends */
+    struct mailbox *box;  /* NULL after asides_close */
     unsigned holders;     /* the reactor, and each thread */
-    unsigned brief;       /* threads to wait for */
+    unsigned brief;       /* brief tasks that are still running */
 };
 
 struct asides *asides_new(struct mailbox *box)
@@ -30,7 +30,7 @@ struct asides *asides_new(struct mailbox *box)
     return asides;
 }
 
-/* Call with the lock, which is released here. */
+/* The caller holds the lock, which this releases. */
 static void release_locked(struct asides *asides)
 {
     bool last = --asides->holders == 0;
@@ -101,7 +101,7 @@ static void *run_aside(void *arg)
     pthread_mutex_unlock(&asides->lock);
     if (closed)
         drop_aside(aside);
-    OPENSSL_thread_stop(); /* else it does this at the thread's end, for which nobody waits */
+    OPENSSL_thread_stop(); /* otherwise OpenSSL cleans up at thread exit, which is not waited for */
     pthread_mutex_lock(&asides->lock);
     asides->brief -= brief;
     pthread_cond_signal(&asides->ended);
@@ -109,7 +109,7 @@ static void *run_aside(void *arg)
     return NULL;
 }
 
-/* A detached thread that handles none of the application's signals. */
+/* Starts a detached thread that handles none of the application's signals. */
 static bool start_aside_thread(struct aside *aside)
 {
     pthread_t thread;

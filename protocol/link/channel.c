@@ -11,13 +11,13 @@
 #include <sys/epoll.h>
 
 #define STAGING_BYTES  (64u * 1024u)
-#define READS_PER_TURN 16 /* one peer must not keep the others waiting */
+#define READS_PER_TURN 16 /* one peer must not starve the others */
 
 static void channel_receive(struct channel *channel);
 static void on_channel_timer(struct timer *timer);
 static void on_ready(struct watch *watch, uint32_t events);
 
-/* Drops the addresses found, and those that a lookup under way will find. */
+/* Drops the resolved addresses, and cancels a lookup in progress. */
 static void forget_lookup(struct channel *channel)
 {
     channel_drop_addresses(channel);
@@ -86,7 +86,7 @@ bool channel_is_backing_off(const struct channel *channel)
     return channel->state == CHANNEL_DOWN && channel->not_before_us > reactor_now_us(channel->env->reactor);
 }
 
-/* ---- the connection's end ---- */
+/* ---- closing a connection ---- */
 
 void channel_close_socket(struct channel *channel)
 {
@@ -114,7 +114,7 @@ static void set_backoff(struct channel *channel)
         pause_us *= 2;
     if (pause_us > longest_us)
         pause_us = longest_us;
-    /* as Kafka: 20 % either way */
+    /* 20% jitter, as in Kafka */
     pause_us = pause_us * (int64_t)(80 + random_next(&channel->env->random) % 41) / 100;
     channel->not_before_us = reactor_now_us(channel->env->reactor) + pause_us;
     channel->failures++;
@@ -152,7 +152,7 @@ void channel_down(struct channel *channel, link_err_t code, const char *why)
         channel_open(channel);
 }
 
-/* What may be wrong with the settings when a broker closes the connection; "": nothing. */
+/* Returns a hint about the settings that may have made the broker close the connection, or "". */
 static const char *hint(const struct channel *channel)
 {
     bool encrypted = settings_of(channel)->tls != NULL;
@@ -167,7 +167,7 @@ static const char *hint(const struct channel *channel)
     return "";
 }
 
-/* error: errno, or 0: the peer sends nothing more. */
+/* `error` is an errno value, or 0 for end of file. */
 static void connection_broke(struct channel *channel, int error)
 {
     char text[TROUBLE_TEXT_BYTES];
@@ -176,7 +176,7 @@ static void connection_broke(struct channel *channel, int error)
         snprintf(text, sizeof text, "the broker closed the connection%s", hint(channel));
     else
         snprintf(text, sizeof text, "%s", transport_trouble(&channel->transport));
-    /* with TLS 1.3 it refuses our certificate after the handshake */
+    /* With TLS 1.3, the broker rejects a client certificate after the handshake. */
     channel_down(channel, error == EPROTO && !channel->heard ? LINK_ERR_TLS : LINK_ERR_TRANSPORT, text);
 }
 
@@ -213,7 +213,7 @@ void channel_aim(struct channel *channel, const char *host, uint16_t port)
 
 /* ---- timer ---- */
 
-/* A connection that does no more than log in again is idle. */
+/* Re-authentication does not count as use, so the connection can still become idle. */
 static void note_use(struct channel *channel)
 {
     if (!channel->signin_talks)
@@ -250,7 +250,7 @@ void channel_look_at(struct channel *channel, int64_t due_us)
         reactor_arm(channel->env->reactor, &channel->timer, due_us);
 }
 
-/* Bytes were read from the socket and not used yet: epoll will not report them. */
+/* Returns true if the transport has buffered bytes, which epoll does not report. */
 static bool has_buffered(const struct channel *channel)
 {
     return channel->state >= CHANNEL_NEGOTIATING && transport_buffered(&channel->transport) > 0;
@@ -428,14 +428,15 @@ static bool take_response(struct channel *channel, struct frame_ref *frame)
     return channel->state >= CHANNEL_NEGOTIATING;
 }
 
-/* A server that expects TLS answers anything else with an alert, or not at all. */
+/* A server that expects TLS responds to plaintext with an alert, or not at all. */
 static bool is_tls_alert(const struct channel *channel)
 {
     return channel->state == CHANNEL_NEGOTIATING && settings_of(channel)->tls == NULL &&
            channel->staging[0] == 0x15 && channel->staging[1] == 3;
 }
 
-/* Hands out the complete frames in staging.  One too long for it moves to memory of its own. */
+/* Delivers the complete frames in the staging buffer.  A frame too large for that buffer gets its own
+ * allocation. */
 static bool parse_staging(struct channel *channel)
 {
     size_t at = 0;
@@ -502,7 +503,7 @@ static bool received(struct channel *channel, size_t count)
     return alive;
 }
 
-/* False: nothing more can be read now, or the connection has ended. */
+/* Returns false if nothing more can be read now, or the connection has closed. */
 static bool channel_receive_some(struct channel *channel)
 {
     struct frame_ref *frame = channel->frame;

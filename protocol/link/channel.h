@@ -1,9 +1,9 @@
-/* A connection to one broker: connects when there is something to send, agrees on versions, sends requests in
- * order and matches the answers.
+/* A connection to one broker.  It connects when there is something to send, negotiates API versions, sends
+ * requests in order and matches the responses.
  *
- * Thread: the reactor's.  A channel outlives its connections.  When one breaks, every exchange on it ends
- * with LINK_ERR_TRANSPORT; the next submit connects again, after a pause.  A channel never sends an exchange
- * twice. */
+ * Thread: the reactor's.  A channel outlives its connections.  When a connection breaks, every exchange on
+ * it fails with LINK_ERR_TRANSPORT, and the next submit reconnects after a backoff.  A channel never sends
+ * an exchange twice. */
 #ifndef PENSTOCK_PROTOCOL_LINK_CHANNEL_H
 #define PENSTOCK_PROTOCOL_LINK_CHANNEL_H
 
@@ -12,72 +12,74 @@
 #include "protocol/link/reactor.h"
 #include "protocol/link/sasl.h"
 
-/* The longest answer.  A fetch may ask for this much, and a large batch is not cut. */
+/* The largest response.  A fetch may request this much, and brokers do not truncate a large batch. */
 #define RESPONSE_BYTES_MAX (INT32_MAX - 1)
 
 struct link_settings {
     const char *client_id;  /* borrowed */
-    int64_t setup_us;       /* the first attempt to connect may take so long; each failure doubles it */
-    int64_t setup_max_us;   /* up to this */
-    int64_t backoff_us;     /* first pause between two attempts; each failure doubles it */
-    int64_t backoff_max_us; /* up to this */
-    int64_t request_us;     /* an answer may take so long, else the connection ends */
-    int64_t idle_us;        /* an unused connection is closed after this time; below 0: never */
-    int send_buffer_bytes;  /* of the socket; 0 and below: the system's */
+    int64_t setup_us;       /* timeout of the first attempt to connect; each failure doubles it */
+    int64_t setup_max_us;   /* up to this limit */
+    int64_t backoff_us;     /* first backoff between two attempts; each failure doubles it */
+    int64_t backoff_max_us; /* up to this limit */
+    int64_t request_us;     /* the connection is closed if a response takes longer */
+    int64_t idle_us;        /* an idle connection is closed after this time; negative for never */
+    int send_buffer_bytes;  /* of the socket; 0 or less for the system's default */
     int receive_buffer_bytes;
-    bool no_hints;           /* errors name no settings of clients */
-    struct tls_context *tls; /* borrowed; NULL: connections are not encrypted */
-    /* In place of `tls`, where certificates are renewed: returns the context of a new connection, referenced.
-     */
+    bool no_hints;           /* error messages do not mention client settings */
+    struct tls_context *tls; /* borrowed; NULL for plaintext */
+    /* Replaces `tls` if certificates can be reloaded.  Returns a reference to the context for a new
+     * connection. */
     struct tls_context *(*current_tls)(void *arg);
     void *current_tls_arg;
-    struct account *account; /* borrowed; NULL: we do not log in */
+    struct account *account; /* borrowed; NULL without SASL */
 };
 
-/* What the channels of one user share.  Everything is set before the first channel is made. */
+/* The state that one owner's channels share.  Set all fields before creating the first channel. */
 struct channel_env {
     struct reactor *reactor;
     struct link_settings settings;
-    /* Makes the transport of a new connection; takes over the socket.  NULL: as the settings say. */
+    /* Creates a new connection's transport, which owns the socket.  If NULL, the settings choose the
+     * transport. */
     struct transport (*transport)(struct channel_env *env, int fd);
-    uint64_t random; /* state of a generator that spreads the pauses; not 0 */
-    /* A connection could not be made, or broke; text names the address and the reason.  LINK_ERR_TLS,
-     * LINK_ERR_AUTHENTICATION: trying again is of no use until settings change, here or there.
-     * failing_until_us: the next attempt, made as soon as the pause allows, will have ended by then if it
-     * takes as long as this one; 0: the connection was up. */
+    uint64_t random; /* random state for backoff jitter; must not be 0 */
+    /* Called when connecting fails or a connection breaks.  `text` gives the address and the reason.
+     * After LINK_ERR_TLS or LINK_ERR_AUTHENTICATION, retrying is pointless until settings change on either
+     * side.  failing_until_us is when the next attempt will end if it starts right after the backoff and
+     * takes as long as this one.  It is 0 if the connection had been up. */
     void (*on_trouble)(struct channel_env *env, const char *address, int64_t failing_until_us,
                        link_err_t code, const char *text);
-    /* A connection is up. */
+    /* Called when a connection is ready. */
     void (*on_up)(struct channel_env *env, const char *address);
 };
 
 struct channel;
 
-/* The host is copied.  NULL: out of memory. */
+/* Copies the host.  Returns NULL if memory runs out. */
 struct channel *channel_new(struct channel_env *env, const char *host, uint16_t port);
-/* Ends everything on it with LINK_ERR_CLOSED. */
+/* Fails all its exchanges with LINK_ERR_CLOSED. */
 void channel_free(struct channel *channel);
 
-/* Takes the exchange. */
+/* Takes ownership of the exchange. */
 void channel_submit(struct channel *channel, struct exchange *exchange);
-/* Cancels an exchange without slices: release() follows, done() does not. */
+/* Cancels an exchange that has no slices.  release() is still called, but done() is not. */
 void channel_withdraw(struct channel *channel, struct exchange *exchange);
-/* Breaks the connection; its exchanges end with `code`. */
+/* Closes the connection, and fails its exchanges with `code`. */
 void channel_break(struct channel *channel, link_err_t code, const char *why);
 
-/* The next connection goes to this address.  Out of memory: to the old one. */
+/* Sets the address of the next connection.  If memory runs out, the old address stays. */
 void channel_move(struct channel *channel, const char *host, uint16_t port);
-/* So does this one, if it is another: what is under way ends with LINK_ERR_TRANSPORT, and nothing waits for a
- * pause that the old address has earned. */
+/* Like channel_move, but also closes a connection to a different address and resets the backoff.  Requests
+ * in flight then fail with LINK_ERR_TRANSPORT. */
 void channel_aim(struct channel *channel, const char *host, uint16_t port);
 
-/* Requests can be sent at once. */
+/* Returns true if requests can be sent at once. */
 bool channel_is_up(const struct channel *channel);
-/* After a failure: the pause before the next attempt has not passed yet. */
+/* Returns true if the backoff after a failure has not passed yet. */
 bool channel_is_backing_off(const struct channel *channel);
-/* The highest metadata.version that the node supports, which tells its Kafka release.  0: not known. */
+/* Returns the highest metadata.version that the node supports, which identifies its Kafka release, or 0 if
+ * unknown. */
 int16_t channel_metadata_version(const struct channel *channel);
-/* "host:port" */
+/* Returns "host:port". */
 const char *channel_address(const struct channel *channel);
 
 #endif

@@ -1,4 +1,4 @@
-/* A channel as its two files see it: channel.c keeps a connection, channel_setup.c makes one. */
+/* A channel's internal state.  channel_setup.c establishes a connection, and channel.c runs it. */
 #ifndef PENSTOCK_PROTOCOL_LINK_CHANNEL_INTERNAL_H
 #define PENSTOCK_PROTOCOL_LINK_CHANNEL_INTERNAL_H
 
@@ -15,7 +15,7 @@ enum channel_state {
     CHANNEL_DOWN,
     CHANNEL_RESOLVING,
     CHANNEL_CONNECTING,
-    CHANNEL_SECURING,    /* TLS, aside: the handshake has the socket */
+    CHANNEL_SECURING,    /* the TLS handshake's blocking task owns the socket */
     CHANNEL_NEGOTIATING, /* ApiVersions */
     CHANNEL_SIGNING_IN,
     CHANNEL_UP,
@@ -25,7 +25,8 @@ struct channel {
     struct watch watch;
     struct transport transport; /* of watch.fd, while that is open */
     struct congestion congestion;
-    struct timer timer; /* set-up deadline, back-off, request deadlines, next login, idle close */
+    /* for the setup timeout, backoff, request deadlines, re-authentication and idle timeout */
+    struct timer timer;
     struct channel_env *env;
     char *host;
     char *address;
@@ -33,30 +34,31 @@ struct channel {
     enum channel_state state;
 
     struct list waiting;  /* not encoded yet */
-    struct list sending;  /* encoded, not wholly written */
-    struct list awaiting; /* written */
+    struct list sending;  /* encoded, but not completely written */
+    struct list awaiting; /* written, and waiting for a response */
     int32_t next_correlation_id;
     struct versions versions;
 
-    struct resolution *resolution; /* under way; outlives an attempt, so that the next one can use it */
+    /* DNS lookup in progress; outlives an attempt so that the next can use it */
+    struct resolution *resolution;
     struct addrinfo *addresses;
     struct addrinfo *next_address;
-    struct handshake *handshake; /* under way */
-    unsigned failures;           /* in a row */
-    int64_t not_before_us;       /* back-off */
+    struct handshake *handshake; /* in progress */
+    unsigned failures;           /* consecutive */
+    int64_t not_before_us;       /* the end of the backoff */
     int64_t setup_from_us;
     int64_t setup_by_us;
     int64_t last_used_us;
-    bool heard; /* it has answered a request that is no part of setting up */
+    bool heard; /* the broker has responded to a request after the setup */
 
-    struct signin *signin; /* under way */
+    struct signin *signin; /* authentication in progress */
     struct signin_line signin_line;
-    bool signin_talks;       /* all other requests wait for its end */
-    int64_t signin_again_us; /* before the broker ends the session; INT64_MAX: never */
+    bool signin_talks;       /* SASL requests have started; all others wait until they end */
+    int64_t signin_again_us; /* when to re-authenticate, before the session expires; INT64_MAX for never */
 
     uint8_t *staging; /* bytes received and not yet parsed */
     size_t staged;
-    struct frame_ref *frame; /* being received, too long for staging */
+    struct frame_ref *frame; /* a partly received frame that is too large for `staging` */
     size_t frame_have;
 };
 
@@ -67,22 +69,23 @@ static inline const struct link_settings *settings_of(const struct channel *chan
 
 /* ---- channel.c ---- */
 
-/* Closes the connection and fails what was sent on it.  Waiting requests fail too if it never came up. */
+/* Closes the connection and fails the requests sent on it.  Waiting requests also fail if it never became
+ * ready. */
 void channel_down(struct channel *channel, link_err_t code, const char *why);
 void channel_close_socket(struct channel *channel);
-/* Encodes and sends what may be sent now. */
+/* Encodes and sends the requests that may be sent now. */
 void channel_flush(struct channel *channel);
-/* The timer fires at due_us, or earlier. */
+/* Makes the timer fire at due_us or earlier. */
 void channel_look_at(struct channel *channel, int64_t due_us);
 void channel_set_timer(struct channel *channel);
 
 /* ---- channel_setup.c ---- */
 
-/* Connects, unless there is a connection or a reason to wait. */
+/* Connects, unless there already is a connection or the backoff has not passed. */
 void channel_open(struct channel *channel);
-/* The socket is connected, or has failed to. */
+/* Called when connect() has succeeded or failed. */
 void channel_connected(struct channel *channel);
-/* The broker will end the session soon. */
+/* Re-authenticates, because the session will expire soon. */
 void channel_sign_in_again(struct channel *channel);
 void channel_drop_addresses(struct channel *channel);
 

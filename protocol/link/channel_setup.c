@@ -1,4 +1,4 @@
-/* From an address to a connection that takes requests: name, socket, keys, versions, login. */
+/* Establishes a connection: DNS lookup, connect, TLS handshake, ApiVersions and SASL. */
 #include "common/arena.h"
 #include "common/random.h"
 #include "protocol/api.h"
@@ -25,7 +25,7 @@ void channel_drop_addresses(struct channel *channel)
     channel->next_address = NULL;
 }
 
-/* ---- the end of setting up ---- */
+/* ---- the end of the setup ---- */
 
 static void channel_is_ready(struct channel *channel)
 {
@@ -43,7 +43,7 @@ static void send_first(struct channel *channel, struct exchange *exchange)
     channel_flush(channel);
 }
 
-/* ---- login ---- */
+/* ---- SASL ---- */
 
 static void send_signin(struct signin_line *line, struct exchange *exchange)
 {
@@ -51,11 +51,11 @@ static void send_signin(struct signin_line *line, struct exchange *exchange)
 
     channel->signin_talks = true;
     exchange->setup = true;
-    exchange->deadline_us = INT64_MAX; /* the connection has one for all it sets up */
+    exchange->deadline_us = INT64_MAX; /* the connection's setup timeout applies */
     send_first(channel, exchange);
 }
 
-/* As Kafka: when 85 to 95 % of the session have passed. */
+/* Re-authenticates after 85 to 95% of the session lifetime, as Kafka does. */
 static int64_t next_signin_us(struct channel *channel, int64_t lifetime_ms)
 {
     int64_t percent = 85 + (int64_t)(random_next(&channel->env->random) % 11);
@@ -129,7 +129,7 @@ struct negotiation {
 
 static void negotiate(struct channel *channel, int16_t version);
 
-/* After a refusal: the highest version that both know, or 0 if the answer cannot be read. */
+/* After UNSUPPORTED_VERSION, returns the highest common version, or 0 if the response cannot be decoded. */
 static int16_t lower_version(struct channel *channel, int16_t refused, struct wire_reader reader,
                              struct arena *arena)
 {
@@ -143,7 +143,8 @@ static int16_t lower_version(struct channel *channel, int16_t refused, struct wi
     return high > 0 && high < refused ? high : 0;
 }
 
-/* An old broker answers an unknown version with error 35 and the versions it knows, encoded as version 0. */
+/* An old broker responds to an unknown version with UNSUPPORTED_VERSION and its supported versions,
+ * encoded as version 0. */
 static void negotiated(struct exchange *exchange, const struct answer *answer)
 {
     struct channel *channel = CONTAINER_OF(exchange, struct negotiation, exchange)->channel;
@@ -153,7 +154,7 @@ static void negotiated(struct exchange *exchange, const struct answer *answer)
     int16_t error;
 
     if (answer->code != LINK_ERR_NONE)
-        return; /* the connection has ended, and channel_down did the rest */
+        return; /* the connection has closed, and channel_down has cleaned up */
     arena = arena_new(NEGOTIATION_ARENA);
     error = wire_left(&reader) < 2 ? -1 : (int16_t)load_be16(reader.at);
     if (arena != NULL && error == KAFKA_UNSUPPORTED_VERSION && answer->version > 0) {
@@ -201,7 +202,7 @@ static void negotiate(struct channel *channel, int16_t version)
     send_first(channel, exchange);
 }
 
-/* ---- from a socket to its first request ---- */
+/* ---- from the socket to the first request ---- */
 
 static void begin_talk(struct channel *channel)
 {
@@ -279,7 +280,7 @@ static void take_socket(struct channel *channel, int fd)
         channel->transport = transport_plain(fd);
 }
 
-/* Tries the remaining addresses; reports the last failure. */
+/* Tries the remaining addresses, and reports the last failure. */
 static void connect_next(struct channel *channel, int error)
 {
     while (channel->next_address != NULL) {
@@ -357,7 +358,7 @@ void channel_open(struct channel *channel)
     int64_t now_us = reactor_now_us(channel->env->reactor);
     int64_t setup_us = settings_of(channel)->setup_us;
     int64_t setup_max_us = settings_of(channel)->setup_max_us;
-    int64_t answer_us = settings_of(channel)->request_us; /* the last step of setting up is a request */
+    int64_t answer_us = settings_of(channel)->request_us; /* the setup ends with a request */
 
     if (channel->state != CHANNEL_DOWN)
         return;

@@ -31,7 +31,7 @@ void exchange_fail(struct exchange *exchange, link_err_t code, const char *text)
 {
     struct answer answer = {.code = code, .text = text, .version = exchange->version};
 
-    list_remove(&exchange->link); /* done() may end everything that is in the list */
+    list_remove(&exchange->link); /* done() may fail everything that is in the list */
     exchange_settle(exchange, &answer);
     exchange_release(exchange);
 }
@@ -53,7 +53,8 @@ void exchanges_fail(struct list *from, link_err_t code, const char *text)
         answer.version = exchange->version;
         exchange_settle(exchange, &answer);
     }
-    /* after all done(): release() may send new requests, which must not overtake a retry of these */
+    /* Release only after every done(): release() may send new requests, which must not overtake retries of
+     * these. */
     while (!list_is_empty(&told))
         exchange_release(CONTAINER_OF(told.next, struct exchange, link));
 }
@@ -137,7 +138,7 @@ static int add_piece(struct iovec *iov, int count, const uint8_t *at, size_t len
     return count < EXCHANGE_IOVECS ? count + 1 : count;
 }
 
-/* The unsent rest of one exchange: head up to a slice, the slice, head up to the next. */
+/* Adds the unsent rest of one exchange, alternating between pieces of the head and slices. */
 static int add_exchange(struct iovec *iov, int count, const struct exchange *exchange)
 {
     size_t skip = exchange->sent_bytes, from = 0;
@@ -166,7 +167,7 @@ int exchanges_gather(const struct list *sending, struct iovec iov[EXCHANGE_IOVEC
     return count;
 }
 
-/* Ends requests without an answer.  Call it last: done() and release() may submit, and so send, again. */
+/* Completes one-way requests.  Call this last, because done() and release() may submit and send again. */
 static void end_written(struct list *written)
 {
     while (!list_is_empty(written)) {
@@ -181,7 +182,7 @@ static void end_written(struct list *written)
 
 void exchanges_account(struct list *sending, struct list *awaiting, size_t sent)
 {
-    struct list written; /* wholly, and no answer will come */
+    struct list written; /* one-way requests that are completely written */
 
     list_init(&written);
     while (sent > 0 && !list_is_empty(sending)) {

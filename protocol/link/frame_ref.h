@@ -1,6 +1,6 @@
-/* One answer in memory, with a reference count: a consumer reads fetched records where they were received.
+/* A reference-counted response, so that a consumer can read fetched records without copying them.
  *
- * Thread: any; the bytes never change after reception. */
+ * Thread: any.  The bytes never change after they are received. */
 #ifndef PENSTOCK_PROTOCOL_LINK_FRAME_REF_H
 #define PENSTOCK_PROTOCOL_LINK_FRAME_REF_H
 
@@ -15,7 +15,7 @@ struct frame_ref {
     uint8_t bytes[];
 };
 
-/* One reference; NULL: out of memory. */
+/* Returns a frame with one reference, or NULL if memory runs out. */
 static inline struct frame_ref *frame_ref_new(size_t length)
 {
     struct frame_ref *frame = malloc(sizeof *frame + length);

@@ -64,7 +64,7 @@ static void *reactor_main(void *arg)
             else if (watch->fd >= 0)
                 watch->ready(watch, events[i].events);
         }
-        if (mail) /* last: it may free a channel whose event is among these */
+        if (mail) /* last, because mail may free a channel that has an event above */
             mailbox_deliver(reactor->box);
         fire_timers(reactor);
     }

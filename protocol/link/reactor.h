@@ -1,7 +1,7 @@
-/* A background thread for connections: epoll for descriptors, a heap of timers, a mailbox for the other
+/* An event loop on a background thread: epoll for descriptors, a heap of timers, and a mailbox for other
  * threads.
  *
- * Everything except reactor_post and reactor_run belongs to the reactor's own thread. */
+ * While it runs, only the reactor's own thread may call these functions, unless a comment says otherwise. */
 #ifndef PENSTOCK_PROTOCOL_LINK_REACTOR_H
 #define PENSTOCK_PROTOCOL_LINK_REACTOR_H
 
@@ -13,7 +13,7 @@
 #include <pthread.h>
 
 struct watch {
-    int fd; /* -1: not watched */
+    int fd; /* -1 if not watched */
     uint32_t events;
     void (*ready)(struct watch *watch, uint32_t events); /* EPOLLIN ... */
 };
@@ -23,7 +23,7 @@ struct timer {
     void (*fire)(struct timer *timer);
 };
 
-/* The owner sets clock, thread_name, and epoll_fd to -1; the rest begins as zeros. */
+/* The owner sets clock and thread_name, sets epoll_fd to -1, and zeroes the rest. */
 struct reactor {
     const struct clock *clock;
     const char *thread_name; /* at most 15 bytes */
@@ -36,18 +36,19 @@ struct reactor {
     bool stop;
 };
 
-/* Starts the thread.  PST_NOMEM, PST_IO. */
+/* Starts the thread.  Can fail with PST_NOMEM or PST_IO. */
 MUST_CHECK enum pst_status reactor_start(struct reactor *reactor);
-/* Ends the thread after the mail posted so far; timers and watches are forgotten.  What asides have done
- * since then is delivered here.  Any thread but its own. */
+/* Any thread except the reactor's.  Stops the thread after it has delivered the mail posted so far, and
+ * drops timers and watches.  The results of blocking tasks that finished meanwhile are delivered on the
+ * calling thread. */
 void reactor_stop(struct reactor *reactor);
-/* After stop, when all channels are freed: descriptors and memory. */
+/* Frees the descriptors and memory.  Call this after reactor_stop, when all channels are freed. */
 void reactor_close(struct reactor *reactor);
 
 /* Any thread. */
 void reactor_post(struct reactor *reactor, struct mail *mail);
-/* Any thread but the reactor's: runs function(arg) there and waits for its end.  On the reactor's thread, or
- * when the thread has ended: runs it in place. */
+/* Any thread.  Runs function(arg) on the reactor's thread and waits for it.  Calls it directly on the
+ * reactor's own thread, or if the reactor has stopped. */
 void reactor_run(struct reactor *reactor, void (*function)(void *arg), void *arg);
 bool reactor_is_here(const struct reactor *reactor);
 
@@ -57,13 +58,13 @@ static inline int64_t reactor_now_us(const struct reactor *reactor)
 }
 
 void timer_init(struct timer *timer, void (*fire)(struct timer *timer));
-/* Fires once at due_us (monotonic) or later; replaces an earlier due time.  Out of memory: waits until
- * there is some. */
+/* Makes the timer fire once, at due_us (monotonic) or later, replacing any previous time.  If memory runs
+ * out, blocks until some is available. */
 void reactor_arm(struct reactor *reactor, struct timer *timer, int64_t due_us);
 void reactor_disarm(struct reactor *reactor, struct timer *timer);
 bool timer_is_armed(const struct timer *timer);
 
-/* Adds or changes a descriptor's events.  PST_IO, PST_NOMEM. */
+/* Adds a descriptor or changes its events.  Can fail with PST_IO or PST_NOMEM. */
 MUST_CHECK enum pst_status reactor_watch(struct reactor *reactor, struct watch *watch, uint32_t events);
 void reactor_unwatch(struct reactor *reactor, struct watch *watch);
 

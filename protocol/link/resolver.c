@@ -29,7 +29,7 @@ static void run_resolution(struct aside *aside)
 
     resolution->gai_error =
         look_up(resolution->host, resolution->port, AI_ADDRCONFIG, &resolution->addresses);
-    if (resolution->gai_error != 0) /* a machine with nothing but loopback */
+    if (resolution->gai_error != 0) /* AI_ADDRCONFIG fails on a machine that has only loopback */
         resolution->gai_error = look_up(resolution->host, resolution->port, 0, &resolution->addresses);
 }
 

@@ -1,4 +1,4 @@
-/* Turns host names into addresses.
+/* Resolves host names.
  *
  * Thread: the reactor's. */
 #ifndef PENSTOCK_PROTOCOL_LINK_RESOLVER_H
@@ -13,20 +13,20 @@ struct resolution {
     struct aside aside;
     char *host;
     char port[6];
-    int gai_error;                               /* 0, or getaddrinfo's */
-    struct addrinfo *addresses;                  /* free them if you take them */
-    void (*done)(struct resolution *resolution); /* reactor's thread */
+    int gai_error;                               /* 0, or the error of getaddrinfo */
+    struct addrinfo *addresses;                  /* a callback that takes them must free them */
+    void (*done)(struct resolution *resolution); /* runs on the reactor's thread */
     void *user;
 };
 
-/* True: the host is a numeric address, and *ret is set. */
+/* Returns true and sets *ret if the host is a numeric address. */
 bool resolver_numeric(const char *host, uint16_t port, struct addrinfo **ret);
-/* Calls done() on the reactor later, unless *ret is forgotten before.  PST_NOMEM: no memory, or no thread;
- * PST_CLOSED: the reactor has ended. */
+/* Starts a lookup, and calls done() on the reactor later unless *ret is cancelled first.  Returns
+ * PST_NOMEM if there is no memory or no thread, and PST_CLOSED if the reactor has stopped. */
 MUST_CHECK enum pst_status resolver_ask(struct asides *asides, const char *host, uint16_t port,
                                         void (*done)(struct resolution *), void *user,
                                         struct resolution **ret);
-/* The result is not wanted any more.  NULL is fine. */
+/* Cancels a lookup.  Accepts NULL. */
 void resolution_forget(struct resolution *resolution);
 
 #endif

@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define MESSAGE_BYTES_MAX (512u * 1024u) /* what a broker takes before it knows us */
+#define MESSAGE_BYTES_MAX (512u * 1024u) /* the most that a broker accepts before authentication */
 #define REASON_BYTES_MAX  1000u
 #define TEXT_BYTES        256
 
@@ -80,7 +80,7 @@ static void signin_end(struct signin *signin, link_err_t code, const char *why)
         line->ended(line, code, why, signin->lifetime_ms);
 }
 
-/* ---- what we send ---- */
+/* ---- requests ---- */
 
 struct signin_message {
     struct exchange exchange;
@@ -136,7 +136,7 @@ static void send_message(struct signin *signin)
     else
         message->exchange =
             (struct exchange){.api_key = API_SASL_HANDSHAKE,
-                              .version_min = 1, /* 0 is another framing, of brokers before 1.0 */
+                              .version_min = 1, /* version 0 has the framing of Kafka before 1.0 */
                               .version_max = 1,
                               .encode = encode_handshake,
                               .done = introduced};
@@ -144,9 +144,9 @@ static void send_message(struct signin *signin)
     signin->line->send(signin->line, &message->exchange);
 }
 
-/* ---- what we say ---- */
+/* ---- running the mechanism ---- */
 
-/* Our side has failed before the broker could refuse us. */
+/* Ends the authentication after a failure on the client's side. */
 static void give_up(struct signin *signin, enum pst_status status)
 {
     struct str reason = buf_view(&signin->reason);
@@ -162,7 +162,7 @@ static void give_up(struct signin *signin, enum pst_status status)
                text);
 }
 
-/* Answers what was heard last. */
+/* Lets the mechanism respond to the broker's last message. */
 static void speak(struct signin *signin)
 {
     struct str heard = signin->introduced ? buf_view(&signin->heard) : str_null();
@@ -214,7 +214,7 @@ static void signin_release(struct aside *aside)
     drop_signin(CONTAINER_OF(aside, struct signin, aside));
 }
 
-/* ---- what we hear ---- */
+/* ---- responses ---- */
 
 static void explain_mechanisms(const struct signin *signin, const struct sasl_handshake_response *response,
                                char text[TEXT_BYTES])
@@ -236,7 +236,7 @@ static void introduced(struct exchange *exchange, const struct answer *answer)
     struct arena *arena;
 
     if (answer->code != LINK_ERR_NONE || signin->line == NULL)
-        return; /* the connection has ended, and its owner knows */
+        return; /* the connection has closed, and its owner knows */
     arena = arena_new(MESSAGE_BYTES_MAX);
     if (arena == NULL || message_decode(&sasl_handshake_response_schema, answer->version, &reader, arena,
                                         &response) != PST_OK) {

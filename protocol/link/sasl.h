@@ -1,41 +1,42 @@
-/* Who we are to brokers, and how we prove it to one of them (SASL): SaslHandshake names a mechanism,
- * SaslAuthenticate carries what both sides say in it.
+/* The client side of SASL authentication.  SaslHandshake selects a mechanism, and SaslAuthenticate carries
+ * the mechanism's messages.
  *
- * A mechanism is a struct signin_mechanism in a file of its own, signin_*.c. */
+ * Each mechanism is a struct signin_mechanism in its own file, sasl_*.c. */
 #ifndef PENSTOCK_PROTOCOL_LINK_SASL_H
 #define PENSTOCK_PROTOCOL_LINK_SASL_H
 
 #include "protocol/link/blocking_task.h"
 #include "protocol/link/exchange.h"
 
-/* ---- an account: for all connections of a client ---- */
+/* ---- credentials, shared by all connections of a client ---- */
 
 struct account;
 
-/* Where the tokens of OAUTHBEARER come from. */
+/* A source of OAUTHBEARER tokens. */
 struct token_source {
-    /* Appends a token that is valid now; it may wait for files and servers.  refused: a broker would not have
-     * the last one.  PST_DENIED: there will be none until something is changed, and `reason` says what; else
-     * it is worth another try.  Threads: any, one at a time. */
+    /* Appends a valid token, and may block on files and servers.  `refused` is true if a broker rejected
+     * the last token.  PST_DENIED means that no token is available until something is changed, and
+     * `reason` says what.  Other errors are retriable.  Any thread may call it, one at a time. */
     enum pst_status (*get)(struct token_source *source, bool refused, struct buf *token, struct buf *reason);
     void (*free)(struct token_source *source);
 };
 
 struct account_settings {
     const char *mechanism; /* PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER */
-    const char *user;      /* not for OAUTHBEARER; both are copied */
+    const char *user;      /* not for OAUTHBEARER; user and password are copied */
     const char *password;
-    struct token_source *tokens; /* for OAUTHBEARER; taken over, also on failure */
-    const char *extensions;      /* likewise: NAME=VALUE, each followed by \001; copied.  NULL: none */
+    struct token_source *tokens; /* for OAUTHBEARER; owned by the callee, even on failure */
+    /* for OAUTHBEARER: NAME=VALUE pairs, each ending in \001; copied; may be NULL */
+    const char *extensions;
 };
 
-/* PST_UNSUPPORTED: no such mechanism; PST_NOMEM. */
+/* Returns PST_UNSUPPORTED for an unknown mechanism, or PST_NOMEM. */
 MUST_CHECK enum pst_status account_new(const struct account_settings *settings, struct account **ret);
 /* Any thread. */
 struct account *account_ref(struct account *account);
-void account_unref(struct account *account); /* NULL is fine */
+void account_unref(struct account *account); /* accepts NULL */
 
-/* ---- one login on one connection.  Thread: the reactor's ---- */
+/* ---- one authentication on one connection, on the reactor's thread ---- */
 
 struct signin;
 
@@ -43,20 +44,21 @@ struct signin;
     "the broker asks for no login on this port: set security.protocol=SSL, or PLAINTEXT if it is not "       \
     "encrypted"
 
-/* The connection as its login sees it. */
+/* The interface through which an authentication uses its connection. */
 struct signin_line {
     struct asides *asides;
-    /* Sends this before all other requests, which wait from the first one on until the login has ended. */
+    /* Sends a SASL request.  From the first one until the authentication ends, all other requests wait. */
     void (*send)(struct signin_line *line, struct exchange *exchange);
-    /* Called once, last.  0: we are in, and have to log in again within lifetime_ms (0: never). */
+    /* Called once, at the end.  After a success (code 0), the connection must re-authenticate within
+     * lifetime_ms, unless that is 0. */
     void (*ended)(struct signin_line *line, link_err_t code, const char *why, int64_t lifetime_ms);
 };
 
-/* NULL: out of memory. */
+/* Returns NULL if memory runs out. */
 struct signin *signin_new(struct account *account, struct signin_line *line);
 /* May call `ended` at once. */
 void signin_begin(struct signin *signin);
-/* After `ended`, or when the connection breaks.  NULL is fine. */
+/* Drops the authentication after `ended`, or when the connection breaks.  Accepts NULL. */
 void signin_forget(struct signin *signin);
 
 #endif

@@ -1,4 +1,4 @@
-/* What a mechanism sees of a login. */
+/* The interface and the state of SASL mechanisms. */
 #ifndef PENSTOCK_PROTOCOL_LINK_SASL_INTERNAL_H
 #define PENSTOCK_PROTOCOL_LINK_SASL_INTERNAL_H
 
@@ -9,14 +9,15 @@
 
 struct signin_mechanism {
     const char *name;
-    /* Appends our next message to `out`; `heard` is the broker's last one, null at first.  Nothing appended:
-     * all is said.  PST_AGAIN: `prepare`, then ask again.  PST_DENIED, ...: `signin->reason` says why.
-     * Thread: the reactor's, so it neither waits nor hashes. */
+    /* Appends the client's next message to `out`, or nothing if the authentication is complete.  The
+     * second argument is the broker's last message, null at first.  Returns PST_AGAIN if `prepare` must
+     * run before the next call.  After PST_DENIED and other errors, the state's `reason` says why.  Runs
+     * on the reactor's thread, so it must not block or hash a password. */
     enum pst_status (*answer)(struct signin *signin, struct str heard, struct buf *out);
-    /* What takes long.  Thread: one of its own. */
+    /* Does the slow work, on its own thread. */
     enum pst_status (*prepare)(struct signin *signin);
-    bool brief;         /* but less than a second, whatever the broker does */
-    const char *advice; /* when the broker refuses us */
+    bool brief;         /* `prepare` takes less than a second, whatever the broker does */
+    const char *advice; /* added to the error when the broker rejects the credentials */
 };
 
 extern const struct signin_mechanism signin_plain, signin_scram_256, signin_scram_512, signin_oauth;
@@ -27,35 +28,35 @@ struct account {
     char *password;
     struct token_source *tokens;
     char *extensions;
-    _Atomic bool refused; /* a broker did not take the last token */
+    _Atomic bool refused; /* a broker rejected the last token */
     _Atomic unsigned holders;
 
-    /* The last password hash: a cluster's brokers send all connections the same salt. */
-    pthread_mutex_t slow; /* held for long, by asides only: one hashes, or gets a token */
+    /* The last password hash is cached, because all brokers of a cluster send the same salt. */
+    pthread_mutex_t slow; /* held for a long time, by blocking tasks that hash or get a token */
     pthread_mutex_t lock;
     struct buf salt;
-    int32_t iterations; /* 0: none yet */
+    int32_t iterations; /* 0 until a hash is cached */
     uint8_t salted[SCRAM_KEY_BYTES_MAX];
 };
 
 struct signin {
     struct account *account;
-    struct signin_line *line; /* NULL: forgotten */
+    struct signin_line *line; /* NULL after the authentication has ended or was cancelled */
     _Atomic unsigned holders;
     struct aside aside;
     bool preparing;
     enum pst_status prepared;
-    bool introduced; /* the broker knows the mechanism */
+    bool introduced; /* SaslHandshake has succeeded */
     struct buf heard;
-    struct buf message; /* ours, not sent yet */
+    struct buf message; /* the client's next message */
     struct buf reason;
     int64_t lifetime_ms;
 
-    /* the mechanism's */
+    /* used by the mechanism */
     unsigned step;
     struct scram_client scram;
     uint8_t salted[SCRAM_KEY_BYTES_MAX];
-    bool hashed; /* salted is set */
+    bool hashed; /* `salted` is set */
     struct buf token;
 };
 

@@ -1,4 +1,4 @@
-/* OAUTHBEARER (RFC 7628): a token from somebody whom the broker trusts. */
+/* OAUTHBEARER (RFC 7628) sends a token from an issuer that the broker trusts. */
 #include "protocol/link/sasl_internal.h"
 
 #include <stdatomic.h>
@@ -21,7 +21,7 @@ static enum pst_status fetch_token(struct signin *signin)
 
 static enum pst_status answer_with_token(struct signin *signin, struct str heard, struct buf *out)
 {
-    if (heard.length > 0) { /* why it refuses the token; its answer to this is the failure */
+    if (heard.length > 0) { /* an error challenge; the broker fails the authentication after this reply */
         signin->account->refused = true;
         buf_put_u8(out, 1);
         return out->status;

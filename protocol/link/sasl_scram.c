@@ -1,7 +1,8 @@
-/* SCRAM: proves that we know the password without telling it, and demands the same of the broker. */
+/* SCRAM proves that the client knows the password without sending it, and verifies the broker in the same
+ * way. */
 #include "protocol/link/sasl_internal.h"
 
-/* False: the account does not remember the hash for this salt. */
+/* Returns false if no hash is cached for this salt. */
 static bool recall_hash(struct signin *signin)
 {
     struct account *account = signin->account;
@@ -28,7 +29,7 @@ static void remember_hash(const struct signin *signin)
     pthread_mutex_unlock(&account->lock);
 }
 
-/* Connections that begin together hash once. */
+/* Connections that start at the same time hash the password only once. */
 static enum pst_status hash_password(struct signin *signin)
 {
     struct account *account = signin->account;

@@ -12,8 +12,8 @@
 
 struct handshake {
     struct aside aside;
-    struct transport transport; /* the aside's thread has it until `done` */
-    bool open;                  /* it is ours */
+    struct transport transport; /* belongs to the task's thread until `done` */
+    bool open;                  /* the handshake must close the transport */
     int error;
     struct buf reason;
     handshake_fn done;
@@ -33,7 +33,7 @@ static void shake_hands(struct aside *aside)
             handshake->error = errno;
             break;
         }
-        poll(&socket, 1, -1); /* whoever has no patience forgets the handshake */
+        poll(&socket, 1, -1); /* no timeout: the caller cancels the handshake */
     }
     buf_put_u8(&handshake->reason, 0);
 }
@@ -90,6 +90,6 @@ void handshake_forget(struct handshake *handshake)
 {
     if (handshake == NULL)
         return;
-    shutdown(handshake->transport.fd, SHUT_RDWR); /* ends its poll */
+    shutdown(handshake->transport.fd, SHUT_RDWR); /* wakes the task from poll */
     aside_forget(&handshake->aside);
 }

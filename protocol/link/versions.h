@@ -1,4 +1,4 @@
-/* Which versions of each request a broker serves, from its ApiVersions answer.  Pure. */
+/* The API versions that a broker supports, from its ApiVersions response.  The functions are pure. */
 #ifndef PENSTOCK_PROTOCOL_LINK_VERSIONS_H
 #define PENSTOCK_PROTOCOL_LINK_VERSIONS_H
 
@@ -9,16 +9,16 @@
 
 struct api_range {
     int16_t low;
-    int16_t high; /* below low: not served */
+    int16_t high; /* below `low` if the API is not supported */
 };
 
 struct versions {
     struct api_range apis[API_COUNT];
-    int16_t metadata_version; /* the highest level that the node supports; 0: it did not say */
+    int16_t metadata_version; /* the highest level that the node supports; 0 if not reported */
 };
 
 void versions_read(struct versions *versions, const struct api_versions_response *response);
-/* Sets exchange->version to the highest common version.  False: there is none. */
+/* Sets exchange->version to the highest common version.  Returns false if there is none. */
 bool versions_choose(const struct versions *versions, struct exchange *exchange);
 
 #endif
