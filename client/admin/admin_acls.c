@@ -1,4 +1,4 @@
-/* Access control entries: describe, create, delete. */
+/* Describes, creates and deletes ACLs. */
 #include "client/core/call.h"
 #include "client/core/result.h"
 #include "msg/create_acls.h"
@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-/* ---- words ---- */
+/* ---- names ---- */
 
 static const char *word_of(const char *const *words, size_t count, int value)
 {
@@ -62,7 +62,7 @@ const char *pst_acl_permission_name(int permission)
 
 /* ---- entries ---- */
 
-/* A broker closes the connection over a number it does not know. */
+/* A broker closes the connection if it receives an enum value that it does not know. */
 static bool has_known_values(const struct pst_acl *acl)
 {
     return pst_acl_resource_name(acl->resource) != NULL && pst_acl_pattern_name(acl->pattern) != NULL &&
@@ -258,7 +258,7 @@ static void fill_deletion(struct delete_acls_request_filter *to, const struct ps
     to->permission_type = (int8_t)filter->permission;
 }
 
-/* False: out of memory. */
+/* Records the first error of a filter.  Returns false if memory runs out. */
 static bool note_deletion_failure(struct arena *arena, struct pst_acl_deletion *to, int16_t code,
                                   struct str words)
 {

@@ -1,4 +1,4 @@
-/* Configurations of topics, brokers and whatever else has them: describe, change. */
+/* Describes and changes the configs of topics, brokers and other resources. */
 #include "client/core/call.h"
 #include "client/core/result.h"
 #include "msg/describe_configs.h"
@@ -18,7 +18,8 @@ const char *pst_config_source_name(int source)
     return source < 0 || (size_t)source >= sizeof names / sizeof names[0] ? names[0] : names[source];
 }
 
-/* The configs of a broker are asked of that broker; all others of anybody.  *ret_id: -1 for anybody. */
+/* Finds the broker that must handle the resource: a broker's configs are available only from that broker.
+ * *ret_id is -1 if any broker will do.  Returns false if the name is not a valid broker id. */
 static bool parse_home(int type, const char *name, int32_t *ret_id)
 {
     int64_t id = -1;
@@ -109,7 +110,7 @@ static bool take_resource(struct arena *arena, struct pst_resource_configs *to,
     return true;
 }
 
-/* Asks for everything that lives at `home` and fills it in. */
+/* Requests all resources that the given broker must handle, and fills in their results. */
 static pst_err_t describe_home(struct pst_client *client, struct describe_configs_request *request,
                                int32_t home, struct pst_resource_configs *items, const int32_t *homes,
                                size_t count, struct arena *arena, int64_t deadline_us,
@@ -135,7 +136,7 @@ static pst_err_t describe_home(struct pst_client *client, struct describe_config
         message_init(&describe_configs_request_resource_schema, resource);
         resource->resource_type = (int8_t)items[i].type;
         resource->resource_name = str_of(items[i].name);
-        resource->configuration_keys_count = -1; /* null: all */
+        resource->configuration_keys_count = -1; /* a null array requests all keys */
     }
     aim(&call, home, CALL_ANY);
     code = call_send(client, &call, &reply, error);
@@ -243,7 +244,7 @@ static void take_alter(struct pst_resource_changes *resource,
                         answer->responses[i].error_message);
 }
 
-/* One request for each resource that lives elsewhere: brokers take only their own. */
+/* Sends one request per resource, because a broker accepts changes only to its own broker configs. */
 static pst_err_t alter_resource_configs(struct pst_client *client, struct pst_resource_changes *resource,
                                         bool validate_only, int64_t deadline_us, struct pst_error *error)
 {

@@ -1,4 +1,4 @@
-/* What groups have committed: reading, setting and deleting it from outside. */
+/* Reads, sets and deletes a group's committed offsets without joining the group. */
 #include "client/core/coordinator_call.h"
 #include "client/core/offset_messages.h"
 #include "client/core/partition_list.h"
@@ -24,7 +24,7 @@ static struct group_identity nobody_of(const char *group_id)
 /* ---- reading ---- */
 
 struct fetching_offsets {
-    struct offset_fetch_request request; /* first: shape gets it */
+    struct offset_fetch_request request; /* must be first: shape_fetch casts it to this struct */
     struct arena *arena;
     const char *group_id;
     const struct pst_partition_name *partitions;
@@ -38,7 +38,7 @@ static void shape_fetch(void *request, int16_t version)
 
     message_init(&offset_fetch_request_schema, &it->request);
     if (!offset_fetch_fill(&it->request, version, it->arena, &identity, it->partitions, it->count, false))
-        it->request.group_id = str_null(); /* cannot be encoded: out of memory */
+        it->request.group_id = str_null(); /* out of memory: makes encoding fail */
 }
 
 static void ignore_offset(void *arg, const struct pst_group_offset *found, struct str topic,
@@ -56,7 +56,7 @@ static pst_err_t fetch_error(const void *response, int16_t version)
 }
 
 struct collecting {
-    struct arena *arena; /* the result's */
+    struct arena *arena; /* owned by the result */
     struct pst_group_offset *offsets;
     size_t count;
     bool failed;
@@ -208,7 +208,7 @@ static pst_err_t removal_error(const void *response, int16_t version)
     return ((const struct offset_delete_response *)response)->error_code;
 }
 
-/* The broker looks at each topic once, so all its partitions have to be together. */
+/* The broker handles each topic only once, so all partitions of a topic must be in one entry. */
 static bool fill_removals(struct offset_delete_request *request, struct arena *arena, const char *group_id,
                           const struct partition_list *list)
 {

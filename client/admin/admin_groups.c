@@ -1,4 +1,4 @@
-/* Groups from outside: which there are, who is in them, and their end. */
+/* Lists, describes and deletes groups, and removes their members. */
 #include "client/assignor/consumer_protocol.h"
 #include "client/core/coordinator_call.h"
 #include "client/core/result.h"
@@ -22,7 +22,7 @@ static const char *copy(struct arena *arena, struct str text)
 /* ---- list ---- */
 
 struct listing {
-    struct arena *arena; /* the result's */
+    struct arena *arena; /* owned by the result */
     struct pst_group_listing *groups;
     size_t count;
     size_t capacity;
@@ -55,7 +55,7 @@ static int compare_groups(const void *a, const void *b)
                   ((const struct pst_group_listing *)b)->group_id);
 }
 
-/* Each broker knows the groups it coordinates. */
+/* Lists the groups that one broker coordinates. */
 static pst_err_t list_of(struct pst_client *client, int32_t broker, int64_t deadline_us,
                          struct listing *listing, struct pst_error *error)
 {
@@ -145,7 +145,7 @@ static int compare_assigned(const void *a, const void *b)
     return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
 }
 
-/* One topic's partitions at the end of the member's; `room` is enough. */
+/* Appends one topic's partitions to the member's list.  The caller has allocated enough space. */
 static void add_assigned(struct arena *arena, struct pst_partition_name *partitions, size_t *count,
                          struct str topic, const int32_t *numbers, int32_t number_count)
 {
@@ -164,7 +164,7 @@ static void set_partitions(struct pst_group_member *member, struct pst_partition
     member->partition_count = count;
 }
 
-/* Of a classic member: only consumers write what we can read. */
+/* Decodes a classic member's assignment.  The format is known only for the protocol type "consumer". */
 static void read_classic_assignment(struct arena *arena, struct str bytes, struct pst_group_member *member)
 {
     struct consumer_protocol_assignment assignment;
@@ -267,7 +267,8 @@ static pst_err_t error_of_classic(const void *response, int16_t version)
     return answer->groups_count == 1 ? answer->groups[0].error_code : PST_ERR_BAD_RESPONSE;
 }
 
-/* False: it is no such group, or the broker has none of them. */
+/* Returns false if the group is not a KIP-848 group, the broker does not support such groups, or the
+ * request fails. */
 static bool describe_848(struct pst_client *client, const char *group_id, int64_t deadline_us,
                          struct arena *arena, struct pst_group_info *to)
 {
@@ -449,7 +450,7 @@ pst_err_t pst_remove_group_members(struct pst_client *client, const char *group_
     code = answer->error_code;
     if (code != PST_ERR_NONE)
         error_set(error, code, "group %.100s: %s", group_id, pst_err_text(code));
-    for (size_t i = 0; i < count && code == PST_ERR_NONE; i++) { /* answered in the order asked */
+    for (size_t i = 0; i < count && code == PST_ERR_NONE; i++) { /* the response has the request's order */
         bool answered = (int32_t)i < answer->members_count;
 
         outcome_set(&members[i].outcome, answered ? answer->members[i].error_code : PST_ERR_BAD_RESPONSE,

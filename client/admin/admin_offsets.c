@@ -1,4 +1,5 @@
-/* What only the leaders of partitions know: offsets, deletion of records, producers; and log directories. */
+/* Requests that go to partition leaders (ListOffsets, DeleteRecords, DescribeProducers), and
+ * DescribeLogDirs. */
 #include "client/core/leaders.h"
 #include "client/core/result.h"
 #include "msg/delete_records.h"
@@ -21,7 +22,7 @@ struct offsets_arg {
     struct pst_offset_query *queries;
 };
 
-/* Versions are not known when the request is built: fields of later versions are cleared here. */
+/* Clears the fields that the negotiated version lacks.  The version is unknown when the request is built. */
 static void shape_offsets(void *request, int16_t version)
 {
     struct list_offsets_request *it = request;
@@ -85,7 +86,7 @@ static void take_listed_offsets(const void *response, int16_t version, struct le
     }
 }
 
-/* One query a partition and round: an answer says nothing about the timestamp it is for. */
+/* A round has at most one query per partition, because a response does not repeat the requested timestamp. */
 static pst_err_t list_round(struct pst_client *client, struct pst_offset_query *queries, size_t count,
                             int64_t timeout_ms, struct pst_error *error)
 {
@@ -188,7 +189,7 @@ static void *build_deletion(struct arena *arena, const struct leader_item *items
     if (request == NULL || topics == NULL || partitions == NULL)
         return NULL;
     message_init(&delete_records_request_schema, request);
-    request->timeout_ms = 30000; /* for replicas to follow; our own deadline ends the wait */
+    request->timeout_ms = 30000; /* for replication; the caller's deadline still applies */
     request->topics = topics;
     request->topics_count = (int32_t)count;
     for (size_t i = 0; i < count; i++) {
@@ -258,7 +259,7 @@ pst_err_t pst_delete_records(struct pst_client *client, struct pst_record_deleti
 /* ---- producers ---- */
 
 struct producers_arg {
-    struct arena *arena; /* of the result */
+    struct arena *arena; /* owned by the result */
     struct pst_partition_producers *partitions;
 };
 
@@ -432,11 +433,11 @@ static pst_err_t ask_dirs(struct pst_client *client, int32_t broker, int64_t dea
                         .deadline_us = deadline_us};
 
     message_init(&describe_log_dirs_request_schema, &request);
-    request.topics_count = -1; /* null: all */
+    request.topics_count = -1; /* a null array requests all topics */
     return call_send(client, &call, ret, error);
 }
 
-/* Room for `count` more.  False: out of memory. */
+/* Makes space for `count` more directories.  Returns false if memory runs out. */
 static bool grow_dirs(struct arena *arena, struct pst_log_dirs *result, size_t count)
 {
     struct pst_log_dir *dirs = arena_array(arena, result->count + count, sizeof *dirs);

@@ -1,4 +1,4 @@
-/* The controllers, and who reads their log. */
+/* Describes the KRaft quorum: its voters and observers. */
 #include "client/core/call.h"
 #include "client/core/result.h"
 #include "msg/describe_quorum.h"
@@ -13,7 +13,7 @@ static int compare_quorum_nodes(const void *a, const void *b)
     return (left->id > right->id) - (left->id < right->id);
 }
 
-/* NULL: out of memory. */
+/* Returns NULL if memory runs out. */
 static const struct pst_quorum_node *
 copy_quorum_nodes(struct arena *arena, const struct describe_quorum_response_replica_state *from,
                   int32_t count)

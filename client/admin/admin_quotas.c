@@ -1,4 +1,4 @@
-/* Quotas of users, client ids and addresses: describe, change. */
+/* Describes and changes the quotas of users, client ids and IP addresses. */
 #include "client/core/call.h"
 #include "client/core/result.h"
 #include "msg/alter_client_quotas.h"
@@ -9,7 +9,7 @@
 
 #define ENTITY_TYPES 3
 
-/* What an entity is made of, in Kafka's words. */
+/* The components of a quota entity, with Kafka's names. */
 static const struct entity_type {
     const char *name;
     size_t offset; /* of the name in struct pst_quota_entity */
@@ -29,7 +29,7 @@ static const char *entity_part_name(const struct pst_quota_entity *entity, size_
     return *(const char *const *)(const void *)((const char *)entity + entity_types[type].offset);
 }
 
-/* On the wire the default's name is null. */
+/* On the wire, the default entity has a null name. */
 static struct str wire_name(const char *name)
 {
     return name[0] == '\0' ? str_null() : str_of(name);
@@ -148,7 +148,7 @@ pst_err_t pst_describe_quotas(struct pst_client *client, const struct pst_quota_
             continue;
         message_init(&describe_client_quotas_request_component_data_schema, to);
         to->entity_type = str_of(entity_types[type].name);
-        to->match_type = name[0] == '\0' ? 1 : 0; /* the default, or this one */
+        to->match_type = name[0] == '\0' ? 1 : 0; /* 1 matches the default, 0 the exact name */
         to->match = wire_name(name);
         request.components_count++;
     }

@@ -1,4 +1,4 @@
-/* Partitions on their way to other brokers. */
+/* Lists the partition reassignments in progress. */
 #include "client/core/call.h"
 #include "client/core/result.h"
 #include "msg/list_partition_reassignments.h"
@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* NULL: out of memory. */
+/* Returns NULL if memory runs out. */
 static const int32_t *copy_moved_ids(struct arena *arena, const int32_t *from, int32_t count,
                                      size_t *ret_count)
 {

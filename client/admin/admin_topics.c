@@ -1,4 +1,4 @@
-/* Topics and the cluster: create, delete, grow, describe. */
+/* Creates, deletes and describes topics, adds partitions, and describes the cluster. */
 #include "client/core/call.h"
 #include "client/core/result.h"
 #include "msg/api_versions.h"
@@ -20,7 +20,7 @@ static pst_err_t check_items(struct pst_client *client, const void *items, size_
     return PST_ERR_NONE;
 }
 
-/* The time the broker is given: what is left of ours. */
+/* Returns the timeout to send to the broker: the caller's remaining time, at most request.timeout.ms. */
 static int32_t broker_timeout_ms(const struct pst_client *client, int64_t deadline_us)
 {
     int64_t left_ms = (deadline_us - client_now_us(client)) / 1000;
@@ -30,7 +30,7 @@ static int32_t broker_timeout_ms(const struct pst_client *client, int64_t deadli
     return left_ms < 1 ? 1 : (int32_t)left_ms;
 }
 
-/* To the controller, again for as long as the answer is that somebody else is it. */
+/* Sends the request to the controller, and retries while the response is NOT_CONTROLLER. */
 static pst_err_t send_to_controller(struct pst_client *client, const struct call *call,
                                     bool (*is_not_controller)(const void *response), struct reply *ret,
                                     struct pst_error *error)
@@ -50,16 +50,15 @@ static pst_err_t send_to_controller(struct pst_client *client, const struct call
 
 /* ---- waiting until a change is visible ---- */
 
-#define VISIBLE_WITHIN_US                                                                                    \
-    2000000 /* a broker that is slower, or down, does not hold the caller up for longer */
-#define LOOK_AGAIN_US 5000
+#define VISIBLE_WITHIN_US 2000000 /* the longest wait for a broker that is slow or down */
+#define LOOK_AGAIN_US     5000
 
 static struct call metadata_call(struct metadata_request *request, int64_t deadline_us)
 {
     request->allow_auto_topic_creation = false;
     return (struct call){.target = CALL_ANY,
                          .api_key = API_METADATA,
-                         .version_min = 4, /* before it, asking creates */
+                         .version_min = 4, /* older versions auto-create the topic */
                          .version_max = 12,
                          .request_schema = &metadata_request_schema,
                          .request = request,
@@ -67,7 +66,8 @@ static struct call metadata_call(struct metadata_request *request, int64_t deadl
                          .deadline_us = deadline_us};
 }
 
-/* partitions: as for await_brokers.  Any other error than an unknown topic is no reason to wait. */
+/* Returns true if the broker does not show the change yet.  `partitions` is as for await_brokers.  Errors
+ * other than an unknown topic end the wait. */
 static bool lacks_change(const struct metadata_response *response, int32_t partitions)
 {
     const struct metadata_response_topic *topic = response->topics;
@@ -94,10 +94,10 @@ static void await_broker(struct pst_client *client, const struct call *call, int
     }
 }
 
-/* Brokers hear of a change some time after the controller has confirmed it.  Waits until each shows the topic
- * with at least so many partitions (0: does not show it), so that the caller's next request, to any broker,
- * finds the change.  The changes of one request arrive in order, so the last topic stands for all.  The
- * change is made whatever happens here: nothing is reported. */
+/* Brokers learn of a change some time after the controller has confirmed it.  Waits until every broker
+ * shows the topic with at least `partitions` partitions, or no longer shows it if that is 0, so that the
+ * caller's next request finds the change on any broker.  The changes of one request arrive in order, so
+ * checking the last topic is enough.  Reports no errors, because the change has already been made. */
 static void await_brokers(struct pst_client *client, const char *name, int32_t partitions,
                           int64_t deadline_us)
 {
@@ -229,7 +229,7 @@ static bool delete_not_controller(const void *response)
     return answer->responses_count > 0 && answer->responses[0].error_code == KAFKA_NOT_CONTROLLER;
 }
 
-/* Version 6 names topics in another place. */
+/* From version 6 on, the topic names are in a different field. */
 static void shape_delete(void *request, int16_t version)
 {
     struct delete_topics_request *it = request;
@@ -485,7 +485,7 @@ pst_err_t pst_describe_topics(struct pst_client *client, const char *const *name
         message_init(&metadata_request_topic_schema, &request.topics[i]);
         request.topics[i].name = str_of(names[i]);
     }
-    request.topics_count = count == 0 ? -1 : (int32_t)count; /* null: all */
+    request.topics_count = count == 0 ? -1 : (int32_t)count; /* a null array requests all topics */
     code = ask_metadata(client, &request, timeout_ms, &reply, error);
     free(request.topics);
     if (code != PST_ERR_NONE)
@@ -517,7 +517,7 @@ pst_err_t pst_describe_cluster(struct pst_client *client, int64_t timeout_ms, co
     if (code != PST_ERR_NONE)
         return code;
     message_init(&metadata_request_schema, &request);
-    request.topics = &none; /* empty, not null: no topics */
+    request.topics = &none; /* an empty array requests no topics; null would request all */
     request.topics_count = 0;
     code = ask_metadata(client, &request, timeout_ms, &reply, error);
     if (code != PST_ERR_NONE)

@@ -1,4 +1,4 @@
-/* Users who log in by SCRAM: describe, give passwords, delete. */
+/* Describes, sets and deletes SCRAM credentials. */
 #include "client/core/call.h"
 #include "client/core/result.h"
 #include "common/auth/scram.h"
@@ -101,7 +101,7 @@ pst_err_t pst_describe_users(struct pst_client *client, const char *const *names
         message_init(&describe_user_scram_credentials_request_user_name_schema, &request.users[i]);
         request.users[i].name = str_of(names[i]);
     }
-    request.users_count = count == 0 ? -1 : (int32_t)count; /* null: all */
+    request.users_count = count == 0 ? -1 : (int32_t)count; /* a null array requests all users */
     call.deadline_us = call_deadline_us(client, timeout_ms);
     code = call_send(client, &call, &reply, error);
     free(request.users);
@@ -130,7 +130,7 @@ static pst_err_t check_changes(const struct pst_password_change *changes, size_t
     return PST_ERR_NONE;
 }
 
-/* A request may name a user only once, so another change of his goes into the next one. */
+/* A request may name each user only once, so a second change for a user goes into the next request. */
 static bool is_for_later(const struct pst_password_change *changes, const bool *sent, size_t index)
 {
     for (size_t i = 0; i < index; i++)
@@ -160,7 +160,7 @@ static bool add_password(struct alter_user_scram_credentials_request *request, s
                                bytes + SCRAM_SALT_BYTES);
 }
 
-/* Everything that one request can take.  False: out of memory. */
+/* Adds all changes that fit into one request.  Returns false if memory runs out. */
 static bool fill_changes(struct alter_user_scram_credentials_request *request, struct arena *arena,
                          const struct pst_password_change *changes, const bool *sent, bool *chosen,
                          size_t count)
@@ -205,7 +205,7 @@ static void wipe_hashes(const struct alter_user_scram_credentials_request *reque
                             request->upsertions[i].salted_password.length);
 }
 
-/* Sends what one request can take, and marks it as sent; *ret_count: so many. */
+/* Sends the changes that fit into one request and marks them as sent.  *ret_count is their number. */
 static pst_err_t send_changes(struct pst_client *client, struct pst_password_change *changes, bool *sent,
                               size_t count, int64_t deadline_us, size_t *ret_count, struct pst_error *error)
 {

@@ -2,14 +2,14 @@
 
 #include "protocol/message.h"
 
-#define VERSION_MAX 3 /* of subscription and assignment; both begin with it */
+#define VERSION_MAX 3 /* of subscriptions and assignments, which both start with their version */
 
 static bool is_strategy(const struct strategy *strategy, const char *name)
 {
     return strcmp(strategy->name, name) == 0;
 }
 
-/* Topics and their partitions; also what the sticky strategy puts into the user data. */
+/* Groups partitions by topic.  The sticky assignor's user data uses the result too. */
 static struct consumer_protocol_subscription_topic_partition *
 group_by_topic(const struct partition_list *list, struct arena *arena, int32_t *ret_count)
 {
@@ -33,7 +33,7 @@ group_by_topic(const struct partition_list *list, struct arena *arena, int32_t *
     return topics;
 }
 
-/* The sticky strategy was made before subscriptions had a place for this. */
+/* The sticky assignor is older than the subscription's fields for this, so it uses the user data. */
 static void put_sticky_data(const struct consumer_protocol_subscription *from, int32_t generation,
                             struct buf *out)
 {
@@ -50,7 +50,7 @@ static void put_sticky_data(const struct consumer_protocol_subscription *from, i
     buf_put_be32(out, (uint32_t)generation);
 }
 
-/* Owned partitions and the generation after them (which an old member leaves out). */
+/* Reads the owned partitions and the generation after them, which old clients omit. */
 static bool read_sticky_data(struct str data, struct arena *arena, struct consumer_protocol_subscription *to)
 {
     struct wire_reader reader =
@@ -109,7 +109,7 @@ enum pst_status subscription_encode(const struct subscription *subscription, con
         put_sticky_data(&message, subscription->generation, &data);
     if (data.length > 0)
         message.user_data = buf_view(&data);
-    if (!strategy->cooperative) /* everything was given up before */
+    if (!strategy->cooperative) /* an eager member has already revoked everything */
         message.owned_partitions_count = 0;
     buf_put_be16(out, VERSION_MAX);
     status = data.status != PST_OK
@@ -119,7 +119,7 @@ enum pst_status subscription_encode(const struct subscription *subscription, con
     return status;
 }
 
-/* Later versions only add to the end. */
+/* Later versions only append fields. */
 static int16_t read_version(struct wire_reader *reader)
 {
     int16_t version = (int16_t)wire_read_u16(reader);

@@ -15,7 +15,7 @@ static int compare_plan_topics(const void *a, const void *b)
     return strcmp(left->name, right->name);
 }
 
-/* Every topic somebody subscribes to, once. */
+/* Collects the topics of all subscriptions, without duplicates. */
 static bool collect_topics(struct plan *plan, const struct consumer_protocol_subscription *subscriptions)
 {
     struct arena *arena = plan->group.arena;
@@ -43,7 +43,7 @@ static bool collect_topics(struct plan *plan, const struct consumer_protocol_sub
     return true;
 }
 
-/* Index of the topic; UINT32_MAX: nobody subscribes to it. */
+/* Returns the topic's index, or UINT32_MAX if no member subscribes to it. */
 static uint32_t find_topic(const struct plan *plan, struct str name)
 {
     size_t low = 0, high = plan->group.topic_count;
@@ -83,7 +83,7 @@ static bool fill_member_topics(struct plan *plan, struct strategy_member *member
         qsort(topics, (size_t)from->topics_count, sizeof *topics, compare_indexes);
     for (int32_t i = 0; i < from->topics_count; i++)
         if (topics[i] != UINT32_MAX && (kept == 0 || topics[kept - 1] != topics[i]))
-            topics[kept++] = topics[i]; /* a name with a NUL inside is nobody's */
+            topics[kept++] = topics[i]; /* skips names that contain a NUL, which match no topic */
     member->topics = topics;
     member->topic_count = kept;
     return true;

@@ -1,5 +1,6 @@
-/* The work of a classic group's leader: reads what the members want, divides the partitions, writes what each
- * gets.  In between the caller finds out how many partitions the topics have. */
+/* The work of a classic group's leader: decode the subscriptions, assign the partitions, and encode each
+ * member's assignment.  Between plan_new and plan_divide, the caller looks up the topics' partition
+ * counts. */
 #ifndef PENSTOCK_CLIENT_ASSIGNOR_PLAN_H
 #define PENSTOCK_CLIENT_ASSIGNOR_PLAN_H
 
@@ -9,15 +10,15 @@
 
 struct plan {
     const struct strategy *strategy;
-    struct strategy_topic *topics; /* partition_count and racks are the caller's to set */
-    const struct str *racks;       /* of the members, null: none; NULL: nobody has one */
-    struct strategy_group group;   /* its members (their racks are the caller's too) and the arena */
+    struct strategy_topic *topics; /* the caller sets partition_count and racks */
+    const struct str *racks;       /* one per member, null if it has none; NULL if no member has one */
+    struct strategy_group group;   /* the arena and the members, whose rack numbers the caller sets */
 };
 
-/* A member whose subscription cannot be read subscribes to nothing.  NULL: out of memory. */
+/* A member whose subscription cannot be decoded subscribes to nothing.  Returns NULL if memory runs out. */
 struct plan *plan_new(const struct strategy *strategy, const struct join_group_response *joined);
 void plan_free(struct plan *plan);
-/* Sets request->assignments; they live as long as the plan. */
+/* Sets request->assignments, which are valid as long as the plan. */
 MUST_CHECK enum pst_status plan_divide(struct plan *plan, struct sync_group_request *request);
 
 #endif

@@ -60,7 +60,7 @@ const struct strategy *strategy_find(struct str name)
     return NULL;
 }
 
-/* Members with an instance id first, by it; the others by member id. */
+/* Static members come first, sorted by instance id.  The others are sorted by member id. */
 static int compare_strategy_members(const void *a, const void *b)
 {
     const struct strategy_member *left = a, *right = b;

@@ -1,7 +1,8 @@
-/* Racks (KIP-881): consumers read from replicas in their own rack where that costs no balance. */
+/* Rack-aware assignment (KIP-881): consumers read from replicas in their own rack, unless that harms the
+ * balance. */
 #include "client/assignor/strategy.h"
 
-/* Comparisons that improving may take: far more than a large group needs, and well below a second. */
+/* Limits the search for swaps.  This is far more than a large group needs, and takes well under a second. */
 #define COMPARISONS_MAX 50000000u
 
 bool strategy_rack_matches(const struct strategy_member *member, const struct strategy_topic *topic,
@@ -16,8 +17,7 @@ bool strategy_rack_matches(const struct strategy_member *member, const struct st
     return false;
 }
 
-/* Marks the racks of a partition in `seen`; returns how many there are, and adds those that are new in `all`.
- */
+/* Marks a partition's racks in `seen` and returns their number.  Adds new racks to `all`. */
 static uint32_t count_racks(const struct strategy_racks *of, uint32_t *seen, uint32_t mark, bool *all,
                             uint32_t *all_count)
 {
@@ -34,7 +34,7 @@ static uint32_t count_racks(const struct strategy_racks *of, uint32_t *seen, uin
     return count;
 }
 
-/* Java's rule: a consumer is in a rack with replicas, and not every partition is in all of these racks. */
+/* Java's rule: some consumer is in a rack that has replicas, and some partition is not in all such racks. */
 bool strategy_racks_matter(const struct strategy_group *group, const struct strategy_table *table,
                            size_t first_topic, size_t topic_count)
 {
@@ -70,7 +70,7 @@ struct alignment {
     const struct strategy_group *group;
     struct strategy_table *table;
     uint32_t *load;
-    bool is_even; /* nobody has two partitions more than somebody else: whoever swaps, it stays balanced */
+    bool is_even; /* loads differ by at most one, so any swap keeps the balance */
     uint32_t comparisons;
 };
 
@@ -80,7 +80,7 @@ static bool rack_fits(const struct alignment *it, uint32_t member, uint32_t topi
                                  partition - it->table->first[topic]);
 }
 
-/* To somebody who has one less, and has the same number afterwards as the owner had. */
+/* Moves the partition to a member in the right rack that has one partition fewer, which keeps the balance. */
 static bool hand_over(struct alignment *it, uint32_t topic, uint32_t partition)
 {
     uint32_t *owner = &it->table->owner[partition];
@@ -98,7 +98,7 @@ static bool hand_over(struct alignment *it, uint32_t topic, uint32_t partition)
     return false;
 }
 
-/* For a partition the owner can read at least as well as the one who has it. */
+/* Swaps the partition for one whose rack suits the owner at least as well as it suits the other member. */
 static bool exchange(struct alignment *it, uint32_t topic, uint32_t partition)
 {
     uint32_t *owner = &it->table->owner[partition];
@@ -125,7 +125,7 @@ static bool exchange(struct alignment *it, uint32_t topic, uint32_t partition)
     return false;
 }
 
-/* Each step leaves one partition less in a far rack, so this ends. */
+/* Each step reduces the number of partitions read from another rack, so the loop terminates. */
 static bool align_once(struct alignment *it)
 {
     struct strategy_table *table = it->table;

@@ -1,11 +1,12 @@
-/* Each topic by itself, in contiguous runs; but topics with the same subscribers and as many partitions are
- * divided alike, so that one member has the same partitions of all of them.  With racks, members first take
- * what has a replica in theirs, and the rest is dealt as without.  Step by step as Java's client does it. */
+/* The range assignor assigns each topic in contiguous ranges.  Topics with the same subscribers and
+ * partition count are co-partitioned: a member gets the same partitions of all of them.  With racks,
+ * members first take partitions that have a replica in their rack, and the rest is assigned as usual.  The
+ * steps follow the Java client exactly. */
 #include "client/assignor/strategy.h"
 
 #include <stdlib.h>
 
-/* Topics that are divided alike. */
+/* A set of co-partitioned topics. */
 struct likeness {
     const struct strategy_group *group;
     const struct strategy_table *table;
@@ -14,10 +15,10 @@ struct likeness {
     const uint32_t *members; /* the subscribers */
     uint32_t member_count;
     uint32_t partition_count;
-    uint32_t each;   /* partitions for every member */
+    uint32_t each;   /* partitions that every member gets */
     uint32_t extra;  /* members that may still get one more */
-    uint32_t *given; /* by member's place */
-    uint32_t *owner; /* by partition: a member's place, or NOBODY */
+    uint32_t *given; /* partition count, by index in `members` */
+    uint32_t *owner; /* for each partition, an index in `members`, or NOBODY */
 };
 
 static bool member_has_room(const struct likeness *it, uint32_t member)
@@ -41,7 +42,7 @@ static bool matches(const struct likeness *it, uint32_t member, uint32_t partiti
     return true;
 }
 
-/* Member by member where there is one topic, partition by partition where there are several. */
+/* Iterates over the members for a single topic, and over the partitions for several topics. */
 static void match_racks(struct likeness *it)
 {
     if (it->topic_count == 1) {

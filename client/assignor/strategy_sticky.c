@@ -1,7 +1,7 @@
-/* Balanced and sticky: everybody keeps what it had; what is free goes to the members with the least; then the
- * members with the most give to those with the least until no partition could move to somebody who would
- * still have less.  What nobody has goes to a member in the rack of a replica where there is the choice, and
- * members exchange what the other can read nearer.
+/* The sticky assignor.  Each member keeps its partitions, and unowned partitions go to the least loaded
+ * members.  Then partitions move from the most to the least loaded members, until no move improves the
+ * balance.  Among equally loaded members, an unowned partition goes to one in the rack of a replica.
+ * Finally, members swap partitions to read more of them from their own rack.
  *
  * Cost: (partitions moved + topics) × (members + partitions of a topic). */
 #include "client/assignor/strategy.h"
@@ -11,11 +11,11 @@
 struct division {
     const struct strategy_group *group;
     struct strategy_table *table;
-    uint32_t *load; /* partitions of each member */
+    uint32_t *load; /* each member's partition count */
     bool uses_racks;
 };
 
-/* NOBODY: the topic has no such partition. */
+/* Returns the partition's index in the table, or NOBODY if the topic has no such partition. */
 static uint32_t table_place(const struct strategy_table *table, const struct strategy_partition *partition)
 {
     uint32_t first = table->first[partition->topic], count = table->first[partition->topic + 1] - first;
@@ -25,8 +25,8 @@ static uint32_t table_place(const struct strategy_table *table, const struct str
                : NOBODY;
 }
 
-/* A partition several claim belongs to the one of the latest generation; two of the same generation cannot
- * both have had it, so neither keeps it. */
+/* If several members claim a partition, the latest generation wins.  Two members of the same generation
+ * cannot both have owned it, so neither keeps it. */
 static bool keep_owned(struct division *division)
 {
     const struct strategy_group *group = division->group;
@@ -53,7 +53,7 @@ static bool keep_owned(struct division *division)
     return true;
 }
 
-/* Nobody keeps what it has not subscribed to any more. */
+/* A member loses the partitions of topics that it no longer subscribes to. */
 static void drop_unsubscribed_owners(struct division *division)
 {
     const struct strategy_group *group = division->group;
@@ -80,7 +80,7 @@ static void drop_unsubscribed_owners(struct division *division)
         }
 }
 
-/* Of several the first in the partition's rack, or just the first. */
+/* On a tie, returns the first member in the partition's rack, or else the first member. */
 static uint32_t least_loaded(const struct division *division, size_t topic, uint32_t partition)
 {
     const struct strategy_group *group = division->group;
@@ -99,7 +99,7 @@ static uint32_t least_loaded(const struct division *division, size_t topic, uint
     return least;
 }
 
-/* The topics with the fewest subscribers first: they have the least choice. */
+/* Topics with the fewest subscribers are assigned first, because they have the fewest options. */
 struct choice {
     size_t topic;
     uint32_t subscriber_count;
@@ -140,7 +140,7 @@ static bool give_free(struct division *division)
     return true;
 }
 
-/* The partition of the topic whose owner has the most; NOBODY: the topic has none. */
+/* Returns the topic's partition with the most loaded owner, or NOBODY if the topic has no partitions. */
 static uint32_t most_loaded(const struct division *division, size_t topic)
 {
     const struct strategy_table *table = division->table;
@@ -152,7 +152,7 @@ static uint32_t most_loaded(const struct division *division, size_t topic)
     return most;
 }
 
-/* Each move makes the loads more alike, so this ends. */
+/* Each move makes the loads more even, so the loop terminates. */
 static void balance(struct division *division)
 {
     struct strategy_table *table = division->table;
@@ -201,7 +201,7 @@ bool strategy_hold_back(const struct strategy_group *group, struct strategy_tabl
 
     if (kept == NULL)
         return false;
-    for (int round = 0; round < 2; round++) { /* what stays where it is first, then what does not */
+    for (int round = 0; round < 2; round++) { /* find the partitions that stay, then unassign the rest */
         for (uint32_t m = 0; m < group->member_count; m++) {
             for (size_t i = 0; i < group->members[m].owned_count; i++) {
                 uint32_t p = table_place(table, &group->members[m].owned[i]);

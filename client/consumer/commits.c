@@ -1,4 +1,4 @@
-/* Offsets of the group: committing them, and asking where partitions are to begin. */
+/* Commits the group's offsets, and fetches them to find where partitions start. */
 #include "client/consumer/group_client.h"
 #include "client/core/missing.h"
 #include "protocol/api.h"
@@ -45,7 +45,8 @@ void committing_free(struct committing *committing)
     free(committing);
 }
 
-/* It is the application's from here on. */
+/* Completes the commit and hands it to the application's thread, or frees it if nothing waits for the
+ * result. */
 static void settle_commit(struct enrolment *enrolment, struct committing *committing, pst_err_t code)
 {
     struct pst_consumer *consumer = enrolment->consumer;
@@ -123,7 +124,7 @@ static bool may_pass(struct enrolment *enrolment, const struct pst_commit *commi
     switch (code) {
     case KAFKA_UNKNOWN_TOPIC_OR_PARTITION:
         return !partition_is_missing(&enrolment->client->cluster, commit->topic, commit->partition);
-    case KAFKA_REBALANCE_IN_PROGRESS: /* a rebalance was faster: its end tells whether we are still in */
+    case KAFKA_REBALANCE_IN_PROGRESS: /* a rebalance came first; its result decides the commit */
     case KAFKA_ILLEGAL_GENERATION:
     case KAFKA_STALE_MEMBER_EPOCH:
         return true;
@@ -132,7 +133,7 @@ static bool may_pass(struct enrolment *enrolment, const struct pst_commit *commi
     }
 }
 
-/* Whether another attempt can bring more of it through than this one. */
+/* Returns true if a retry may commit an offset that failed in this attempt. */
 static bool is_worth_trying(struct enrolment *enrolment, const struct committing *committing)
 {
     for (size_t i = 0; i < committing->count; i++)
@@ -198,8 +199,8 @@ static void send_commit(struct enrolment *enrolment, struct committing *committi
 
 enum standing {
     MAY_COMMIT,
-    WILL_JOIN,  /* it has not been a member yet: the commit waits */
-    HAS_LOST_IT /* others may own the partitions, and may have committed more since */
+    WILL_JOIN,  /* the consumer has not joined yet, so the commit waits */
+    HAS_LOST_IT /* other members may own the partitions and may have committed since */
 };
 
 static enum standing standing_of(const struct enrolment *enrolment, const struct committing *committing)
@@ -213,7 +214,8 @@ static enum standing standing_of(const struct enrolment *enrolment, const struct
     return membership->losses == 0 && membership->wanted ? WILL_JOIN : HAS_LOST_IT;
 }
 
-/* In order: one that must be retried holds up the later ones, or offsets would go back. */
+/* Sends commits in order.  A commit that must be retried blocks later ones, or offsets could move
+ * backwards. */
 int64_t enrolment_pump_commits(struct enrolment *enrolment, int64_t now_us)
 {
     LIST_FOR_EACH (link, &enrolment->commits) {
@@ -243,7 +245,7 @@ int64_t enrolment_pump_commits(struct enrolment *enrolment, int64_t now_us)
     return INT64_MAX;
 }
 
-/* ---- where to begin ---- */
+/* ---- fetching committed offsets ---- */
 
 struct recall {
     struct request request;
@@ -266,7 +268,7 @@ static bool fill_recall(struct request *base, int16_t version, struct arena *are
     return offset_fetch_fill(message, version, arena, &identity, names, recall->parts.count, true);
 }
 
-/* With the lock. */
+/* The caller holds the consumer's lock. */
 static void begin_at(struct pst_consumer *consumer, struct part *part, pst_err_t code, int64_t offset,
                      int32_t epoch)
 {
@@ -275,12 +277,12 @@ static void begin_at(struct pst_consumer *consumer, struct part *part, pst_err_t
     if (part_is_current(part) && cursor->state == CURSOR_RECALLING) {
         cursor->state = CURSOR_RECALL;
         if (code == PST_ERR_NONE && offset >= 0) {
-            cursor_place(cursor, offset, epoch); /* whoever committed it may have read another log */
+            cursor_place(cursor, offset, epoch); /* the log may have been truncated since the commit */
         } else if (code == PST_ERR_NONE) {
             cursor_reset(consumer, cursor, PST_ERR_NO_OFFSET);
         } else if (cursor_trouble_passes(code) || code == KAFKA_UNKNOWN_MEMBER_ID ||
                    code == KAFKA_STALE_MEMBER_EPOCH || code == KAFKA_ILLEGAL_GENERATION) {
-            cursor_back_off(consumer, cursor); /* a rebalance will tell more */
+            cursor_back_off(consumer, cursor); /* a rebalance will resolve membership errors */
         } else {
             cursor_stop(consumer, cursor, code, -1, NULL);
         }
@@ -329,7 +331,8 @@ static void free_recall(struct request *request)
     free(recall);
 }
 
-/* With the lock.  NULL: nothing to ask; *ret_next_us: when there may be. */
+/* The caller holds the consumer's lock.  Returns NULL if no cursor needs its offset now.  Lowers
+ * *ret_next_us to the next retry time. */
 static struct recall *collect_recall(struct enrolment *enrolment, int64_t now_us, int64_t *ret_next_us)
 {
     struct pst_consumer *consumer = enrolment->consumer;

@@ -1,4 +1,4 @@
-/* The side of the consumer that gives records out. */
+/* The application's side of the consumer: returns records from poll. */
 #include "client/consumer/consumer.h"
 
 #include "client/consumer/group_client.h"
@@ -12,8 +12,8 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#define CLOSE_MS           5000                         /* of a free that nobody closed before */
-#define INFLATED_BYTES_MAX ((size_t)1024 * 1024 * 1024) /* of one batch: a small one may claim anything */
+#define CLOSE_MS           5000                         /* for closing in pst_consumer_free */
+#define INFLATED_BYTES_MAX ((size_t)1024 * 1024 * 1024) /* a small batch can claim any size */
 
 /* ---- chunks ---- */
 
@@ -23,7 +23,7 @@ void consumer_tell(struct pst_consumer *consumer, struct cursor *cursor, pst_err
     struct chunk *chunk = calloc(1, sizeof *chunk);
 
     if (chunk == NULL)
-        return; /* the state stays, and with it the next occasion to tell */
+        return; /* out of memory: the event is lost, but the cursor keeps its state */
     cursor->references++;
     chunk->cursor = cursor;
     chunk->generation = cursor->generation;
@@ -82,7 +82,7 @@ static bool keep_walker(struct pst_consumer *consumer, struct chunk *chunk)
     return true;
 }
 
-/* With the lock. */
+/* The caller holds the lock. */
 static bool chunk_is_stale(const struct chunk *chunk)
 {
     return !chunk->cursor->assigned || chunk->cursor->generation != chunk->generation;
@@ -107,7 +107,7 @@ static void end_abort(struct chunk *chunk)
     }
 }
 
-/* Whether the batch is one the application must not see. */
+/* Returns true if the application must not see the current batch. */
 static bool is_hidden(const struct pst_consumer *consumer, struct chunk *chunk)
 {
     const struct record_batch_info *batch = &chunk->batch;
@@ -121,7 +121,7 @@ static bool is_hidden(const struct pst_consumer *consumer, struct chunk *chunk)
                 chunk->open_aborts[chunk->open_abort_count++] = producer_id;
         }
         if ((batch->attributes & RECORD_BATCH_CONTROL) != 0)
-            end_abort(chunk); /* a commit cannot follow in an aborted one: the list says it was aborted */
+            end_abort(chunk); /* inside an aborted transaction, the next marker must be its abort */
         else if ((batch->attributes & RECORD_BATCH_TRANSACTIONAL) != 0 &&
                  is_open_abort(chunk, batch->producer_id))
             return true;
@@ -137,8 +137,8 @@ static pst_err_t corrupt(const struct chunk *chunk, const char *what, struct pst
                      (long long)chunk->batch.base_offset, what);
 }
 
-/* Opens the next batch that has something to show.  PST_ERR_NONE with walker NULL: the chunk is at its end.
- */
+/* Opens the next batch that has records to return.  At the end of the chunk, returns PST_ERR_NONE and
+ * leaves `walker` NULL. */
 static pst_err_t open_chunk_batch(struct pst_consumer *consumer, struct chunk *chunk, struct pst_error *error)
 {
     while (chunk->walker == NULL && chunk->at < chunk->end) {
@@ -184,8 +184,8 @@ static void fill_message(const struct chunk *chunk, const struct record *record,
     to->raw_headers_bytes = record->raw_headers.length;
 }
 
-/* Reads up to `room` records; *ret_next is the offset after the last one.  Records before an error are kept.
- */
+/* Reads up to `room` records.  *ret_next is the offset after the last one.  Records that precede an error
+ * are still returned. */
 static pst_err_t read_chunk_records(struct pst_consumer *consumer, struct chunk *chunk,
                                     struct pst_message *messages, size_t room, size_t *ret_count,
                                     int64_t *ret_next, struct pst_error *error)
@@ -224,7 +224,8 @@ static pst_err_t read_chunk_records(struct pst_consumer *consumer, struct chunk 
     return count > 0 ? PST_ERR_NONE : code;
 }
 
-/* With the lock.  The next chunk that is neither stale nor paused; stale ones go to *stale. */
+/* The caller holds the lock.  Takes the next chunk that is neither stale nor paused, and moves stale ones
+ * to *stale. */
 static struct chunk *next_chunk(struct pst_consumer *consumer, struct list *stale)
 {
     LIST_FOR_EACH (link, &consumer->chunks) {
@@ -241,7 +242,7 @@ static struct chunk *next_chunk(struct pst_consumer *consumer, struct list *stal
     return NULL;
 }
 
-/* With the lock.  Whether a poll would do something other than wait. */
+/* The caller holds the lock.  Returns true if a poll would not have to wait. */
 static bool has_work(struct pst_consumer *consumer)
 {
     LIST_FOR_EACH (link, &consumer->chunks) {
@@ -253,7 +254,7 @@ static bool has_work(struct pst_consumer *consumer)
     return consumer->has_news || consumer->wakeup_pending;
 }
 
-/* With the lock.  Makes a system call only when the state changes. */
+/* The caller holds the lock.  Makes a system call only when the state changes. */
 static void set_fd_readable(struct pst_consumer *consumer, bool readable)
 {
     eventfd_t count;
@@ -282,7 +283,8 @@ static bool wait_arrival(struct pst_consumer *consumer, int64_t deadline_us)
     return true;
 }
 
-/* With the lock.  Puts the current chunk back if its partition was paused or sought. */
+/* The caller holds the lock.  Gives up the current chunk if its partition was paused or the chunk is
+ * stale. */
 static void put_back(struct pst_consumer *consumer, struct list *stale)
 {
     struct chunk *chunk = consumer->current;
@@ -296,7 +298,8 @@ static void put_back(struct pst_consumer *consumer, struct list *stale)
         list_push_front(&consumer->chunks, &chunk->link);
 }
 
-/* With the lock, which is released meanwhile.  True: at least one was freed. */
+/* The caller holds the lock, which is released while the chunks are freed.  Returns true if there were
+ * any. */
 static bool free_stale(struct pst_consumer *consumer, struct list *stale)
 {
     if (list_is_empty(stale))
@@ -312,8 +315,8 @@ static bool free_stale(struct pst_consumer *consumer, struct list *stale)
     return true;
 }
 
-/* Makes `current` the chunk to read from.  False: none came in time, or the group's assignment has changed.
- * Stale chunks are freed before any wait: they take up the room for new ones. */
+/* Sets `current` to the chunk to read.  Returns false on a timeout, a wakeup or a group event.  Frees
+ * stale chunks before it waits, because they count against the prefetch limit. */
 static bool take_current(struct pst_consumer *consumer, int64_t deadline_us)
 {
     struct list stale;
@@ -348,7 +351,7 @@ static pst_err_t give_event(struct pst_consumer *consumer, struct pst_message *m
     return code;
 }
 
-/* After a damaged batch: the partition is read no further. */
+/* Stops the partition after a corrupt batch. */
 static void stop_cursor(struct pst_consumer *consumer, struct chunk *chunk, struct pst_message *message)
 {
     *message = (struct pst_message){.topic = chunk->cursor->topic->name,
@@ -366,7 +369,7 @@ static void stop_cursor(struct pst_consumer *consumer, struct chunk *chunk, stru
     chunk_free(consumer, chunk);
 }
 
-/* False: the chunk has become stale, and its records must not be returned. */
+/* Returns false if the chunk has become stale, so that its records must not be returned. */
 static bool advance_position(struct pst_consumer *consumer, const struct chunk *chunk, int64_t next_offset)
 {
     bool stale;
@@ -387,7 +390,7 @@ static pst_err_t give_nothing(struct pst_message *message, pst_err_t code)
     return code;
 }
 
-/* False: the time is up. */
+/* Returns false if the deadline has passed. */
 static bool await_chunk(struct pst_consumer *consumer, int64_t deadline_us)
 {
     int64_t until_us = deadline_us < consumer->auto_commit_at_us ? deadline_us : consumer->auto_commit_at_us;
@@ -508,10 +511,11 @@ bool pst_message_header(const struct pst_message *message, size_t index, struct 
     return true;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
-/* A topic that was deleted and created again has other records at the same offsets, so a position reached by
- * reading the old one is void.  One that came from the coordinator or the application is kept. */
+/* A topic that was deleted and recreated has different records at the same offsets, so a position reached
+ * by reading the old topic is reset.  A position that came from the coordinator or the application is
+ * kept. */
 static void leave_old_topics(struct pst_consumer *consumer)
 {
     pthread_mutex_lock(&consumer->lock);
@@ -582,7 +586,7 @@ static void attach_consumer(void *arg)
     list_push_back(&consumer->client->cluster.listeners, &consumer->listener.link);
 }
 
-/* Nothing refers to it any more. */
+/* Nothing may refer to the consumer any more. */
 static void consumer_destroy(struct pst_consumer *consumer)
 {
     enrolment_free(consumer->enrolment);
@@ -661,6 +665,6 @@ void pst_consumer_free(struct pst_consumer *consumer)
         chunk_free(consumer, chunk);
     }
     consumer_unassign_all(consumer);
-    reactor_run(&consumer->client->reactor, flush_mail, NULL); /* a wake still in the mailbox refers to us */
+    reactor_run(&consumer->client->reactor, flush_mail, NULL); /* pending mail may still refer to it */
     consumer_destroy(consumer);
 }

@@ -1,4 +1,4 @@
-/* The side of the consumer that fetches: the reactor's thread only. */
+/* The reactor's side of the consumer: fetches records. */
 #include "client/consumer/consumer.h"
 
 #include "client/consumer/group_client.h"
@@ -8,11 +8,10 @@
 
 #include <stdlib.h>
 
-#define ANSWER_ARENA_BYTES (256u * 1024u * 1024u)
-#define PARTS_PER_REQUEST  10000u
-#define BESIDE_FULL_WAIT_MS                                                                                  \
-    10 /* a fetch that leaves out full partitions must not wait long for the others                          \
-        */
+#define ANSWER_ARENA_BYTES  (256u * 1024u * 1024u)
+#define PARTS_PER_REQUEST   10000u
+/* A fetch that omits partitions at their prefetch limit must not wait long for the others. */
+#define BESIDE_FULL_WAIT_MS 10
 
 struct fetching {
     struct exchange exchange;
@@ -115,8 +114,8 @@ static bool copy_aborted(struct chunk *chunk, const struct fetch_response_partit
     return true;
 }
 
-/* Finds the end of the complete batches, the offset after them and the last one's epoch: an answer may end in
- * the middle of a batch. */
+/* Returns the length of the complete batches, because a response may end in the middle of a batch.  Also
+ * sets the offset after them and the last batch's leader epoch. */
 static size_t measure_batches(const struct wire_records *records, int64_t *next_offset, int32_t *epoch)
 {
     size_t length = 0;
@@ -137,7 +136,7 @@ static size_t measure_batches(const struct wire_records *records, int64_t *next_
     return length;
 }
 
-/* With the lock.  PST_ERR_NO_MEMORY: nothing kept. */
+/* The caller holds the lock.  Queues the records as a chunk.  After an error, nothing is queued. */
 static pst_err_t keep_records(struct pst_consumer *consumer, struct part *part, struct frame_ref *frame,
                               const struct fetch_response_partition_data *data)
 {
@@ -171,13 +170,14 @@ static pst_err_t keep_records(struct pst_consumer *consumer, struct part *part, 
     cursor->fetch_offset = next_offset > part->offset ? next_offset : part->offset;
     cursor->fetch_epoch = epoch;
     list_push_back(&consumer->chunks, &chunk->link);
-    /* what an answer had no room for comes first next time (KIP-74) */
+    /* Move to the end, so that partitions that did not fit into this response come first next time
+     * (KIP-74). */
     list_remove(&cursor->link);
     list_push_back(&consumer->cursors, &cursor->link);
     return PST_ERR_NONE;
 }
 
-/* With the lock. */
+/* The caller holds the lock.  Queues PST_ERR_PARTITION_EOF if the cursor has reached a new end. */
 static void tell_end(struct pst_consumer *consumer, struct cursor *cursor)
 {
     int64_t end = client_option(consumer->client, OPTION_ISOLATION) == 1 && cursor->stable >= 0
@@ -191,7 +191,7 @@ static void tell_end(struct pst_consumer *consumer, struct cursor *cursor)
     consumer_tell(consumer, cursor, PST_ERR_PARTITION_EOF, cursor->fetch_offset, NULL);
 }
 
-/* With the lock. */
+/* The caller holds the lock. */
 static void part_failed(struct pst_consumer *consumer, struct part *part, pst_err_t code)
 {
     struct cursor *cursor = part->cursor;
@@ -200,7 +200,7 @@ static void part_failed(struct pst_consumer *consumer, struct part *part, pst_er
         bool was_replica = cursor->replica >= 0;
 
         cursor->state = CURSOR_FETCH;
-        cursor->replica = -1; /* whatever it was, the leader knows better */
+        cursor->replica = -1; /* after any error, fetch from the leader again */
         if (code == KAFKA_OFFSET_OUT_OF_RANGE && was_replica) {
             cursor_back_off(consumer, cursor);
         } else if (code == KAFKA_OFFSET_OUT_OF_RANGE) {
@@ -214,7 +214,7 @@ static void part_failed(struct pst_consumer *consumer, struct part *part, pst_er
     part_done(part);
 }
 
-/* With the lock. */
+/* The caller holds the lock. */
 static void part_fetched(struct pst_consumer *consumer, struct part *part, struct frame_ref *frame,
                          const struct fetch_response_partition_data *data)
 {
@@ -237,7 +237,7 @@ static void part_fetched(struct pst_consumer *consumer, struct part *part, struc
     cursor->high = data->high_watermark;
     cursor->stable = data->last_stable_offset;
     cursor->low = data->log_start_offset;
-    if (data->preferred_read_replica >= 0) { /* nothing was fetched */
+    if (data->preferred_read_replica >= 0) { /* the response has no records */
         cursor->replica = data->preferred_read_replica;
         cursor->replica_until_us =
             client_now_us(consumer->client) + client_option(consumer->client, OPTION_METADATA_AGE) * 1000;
@@ -335,7 +335,7 @@ static bool has_fetch_room(struct pst_consumer *consumer, const struct cursor *c
            consumer->queued_bytes <= (size_t)client_option(consumer->client, OPTION_FETCH_MAX_BYTES);
 }
 
-/* With the lock.  Where to fetch from; NULL: there is no leader. */
+/* The caller holds the lock.  Returns the replica to fetch from, or NULL if there is no leader. */
 static struct node *fetch_source_of(struct cluster *cluster, struct cursor *cursor, int64_t now_us,
                                     int32_t *ret_epoch)
 {
@@ -345,11 +345,12 @@ static struct node *fetch_source_of(struct cluster *cluster, struct cursor *curs
     if (cursor->replica >= 0 && now_us < cursor->replica_until_us)
         replica = cluster_node(cluster, cursor->replica);
     else
-        cursor->replica = -1; /* the leader may choose anew */
+        cursor->replica = -1; /* let the leader choose a replica again */
     return leader != NULL && replica != NULL ? replica : leader;
 }
 
-/* With the lock.  One request for one idle node with every partition of it that has room. */
+/* The caller holds the lock.  Builds one request for one idle node, with all its partitions that are below
+ * the prefetch limits. */
 static struct fetching *collect_fetch(struct pst_consumer *consumer, int64_t now_us)
 {
     struct cluster *cluster = &consumer->client->cluster;
@@ -421,10 +422,11 @@ static void send_fetches(struct pst_consumer *consumer)
     }
 }
 
-/* ---- the round ---- */
+/* ---- the pump ---- */
 
-/* Whether the topic has no such partition.  A group's coordinator may know a new one before we do, and the
- * next metadata answer may be older than that: the second one decides. */
+/* Returns true if the topic lacks the cursor's partition.  A group coordinator may know a new partition
+ * before the client does, and the next Metadata response may still be stale, so the second response
+ * decides. */
 static bool is_missing(struct cursor *cursor)
 {
     const struct topic *topic = cursor->topic;
@@ -436,7 +438,8 @@ static bool is_missing(struct cursor *cursor)
     return topic->answers - cursor->missing_since >= 2;
 }
 
-/* With the lock.  After an unclean election the new leader's log may differ from what was read. */
+/* The caller holds the lock.  After an unclean leader election, the new leader's log may differ from the
+ * records already read, so a new leader epoch requires validation. */
 static void check_leaders(struct pst_consumer *consumer)
 {
     LIST_FOR_EACH (link, &consumer->cursors) {
@@ -450,13 +453,14 @@ static void check_leaders(struct pst_consumer *consumer)
     }
 }
 
-/* With the lock.  The error to report for a partition without a leader; PST_ERR_NONE: none (yet). */
+/* The caller holds the lock.  Returns the error to report for a partition without a leader, or
+ * PST_ERR_NONE if there is none (yet). */
 static pst_err_t reason_to_tell(const struct pst_consumer *consumer, struct cursor *cursor)
 {
     const struct topic *topic = cursor->topic;
 
     if (topic->answers > 0 && topic->error != 0 && topic->error != KAFKA_LEADER_NOT_AVAILABLE)
-        /* a group that has lost a topic takes it from its members */
+        /* no error for a member: the group revokes a deleted topic */
         return topic->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION && consumer->enrolment != NULL &&
                        consumer->enrolment->membership.wanted
                    ? PST_ERR_NONE
@@ -464,8 +468,8 @@ static pst_err_t reason_to_tell(const struct pst_consumer *consumer, struct curs
     return is_missing(cursor) ? PST_ERR_UNKNOWN_PARTITION : PST_ERR_NONE;
 }
 
-/* With the lock.  When to look again; *unsought: there are partitions without a leader that the cluster does
- * not look for yet. */
+/* The caller holds the lock.  Reports missing partitions and returns the next retry time.  Sets *unsought
+ * if a partition has no leader and the metadata cache is not polling for one yet. */
 static int64_t survey(struct pst_consumer *consumer, int64_t now_us, bool *unsought)
 {
     struct cluster *cluster = &consumer->client->cluster;

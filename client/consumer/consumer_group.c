@@ -1,5 +1,4 @@
-/* The group as the application's thread meets it: subscribing, changes of the assignment, commits, leaving.
- */
+/* The application's side of a consumer group: subscribing, assignment changes, commits and leaving. */
 #include "client/consumer/consumer.h"
 #include "client/consumer/group_client.h"
 #include "client/core/call.h"
@@ -41,9 +40,9 @@ void consumer_leave_poll(struct pst_consumer *consumer)
         atomic_store(&consumer->polled_us, client_now_us(consumer->client));
 }
 
-/* ---- what is assigned ---- */
+/* ---- the assignment ---- */
 
-/* False: out of memory. */
+/* Returns false if memory runs out. */
 static bool list_assigned(struct pst_consumer *consumer, struct partition_list *ret)
 {
     bool listed = true;
@@ -80,7 +79,7 @@ static void add_fresh_partitions(struct pst_consumer *consumer, const struct par
         struct cursor *cursor = cursor_new(consumer, fresh->items[i].topic, fresh->items[i].partition);
 
         if (cursor == NULL)
-            continue; /* the group believes we read it: the next rebalance puts it right */
+            continue; /* out of memory: the partition stays unread until the next rebalance */
         pthread_mutex_lock(&consumer->lock);
         list_push_back(&consumer->cursors, &cursor->link);
         cursor_move(consumer, cursor, PST_OFFSET_STORED);
@@ -122,15 +121,15 @@ pst_err_t pst_consumer_assignment(struct pst_consumer *consumer, const struct ps
 
 /* ---- commits ---- */
 
-/* With both locks.  The cursor's topic was deleted.  Its position means nothing in a new topic of that name.
- */
+/* The caller holds the consumer's and the cluster's locks.  Returns true if the cursor's topic was
+ * deleted.  Its position is meaningless in a new topic of the same name. */
 static bool is_of_old_topic(const struct cursor *cursor)
 {
     return cursor->topic->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
            (!uuid_is_zero(&cursor->topic_id) && !uuid_equal(&cursor->topic_id, &cursor->topic->id));
 }
 
-/* The positions of everything assigned, as commits; NULL: out of memory. */
+/* Returns the positions of all assigned partitions as commits, or NULL if memory runs out. */
 static struct pst_commit *list_positions(struct pst_consumer *consumer, size_t *ret_count)
 {
     struct cluster *cluster = &consumer->client->cluster;
@@ -180,7 +179,7 @@ static void begin_commit(struct pst_consumer *consumer, struct committing *commi
     reactor_run(&consumer->client->reactor, start_commit, &start);
 }
 
-/* The consumer's own positions have exact epochs; commits from the application may not. */
+/* The consumer's own positions have exact epochs, but commits from the application may not. */
 static void check_epochs(struct pst_consumer *consumer, struct committing *committing, size_t count)
 {
     for (size_t i = 0; i < count; i++)
@@ -188,7 +187,7 @@ static void check_epochs(struct pst_consumer *consumer, struct committing *commi
             cluster_commit_epoch(&consumer->client->cluster, &committing->commits[i]);
 }
 
-/* The reactor keeps the deadline. */
+/* The reactor enforces the deadline. */
 static pst_err_t commit_and_wait(struct pst_consumer *consumer, struct pst_commit *commits, size_t count,
                                  bool are_positions, int64_t deadline_us)
 {
@@ -288,14 +287,14 @@ void consumer_plan_commit(struct pst_consumer *consumer)
                 : INT64_MAX;
 }
 
-/* Before partitions are given up. */
+/* Auto-commits before partitions are revoked. */
 static void commit_before_loss(struct pst_consumer *consumer, int64_t timeout_ms)
 {
     if (consumer->enrolment != NULL && client_option(consumer->client, OPTION_AUTO_COMMIT) != 0)
-        pst_consumer_commit(consumer, NULL, 0, timeout_ms, NULL); /* if it fails, records are read twice */
+        pst_consumer_commit(consumer, NULL, 0, timeout_ms, NULL); /* on failure, records are read twice */
 }
 
-/* ---- changes of the assignment ---- */
+/* ---- assignment changes ---- */
 
 static void call_rebalance(struct pst_consumer *consumer, enum pst_rebalance event,
                            const struct partition_list *list)
@@ -320,7 +319,7 @@ static void end_change(void *arg)
     enrolment_pump(end->enrolment);
 }
 
-/* From now on the application has the partitions in `owned`. */
+/* Changes the application's assignment to `owned`, and runs the rebalance callbacks. */
 static void carry_out(struct pst_consumer *consumer, enum membership_change change,
                       const struct partition_list *owned)
 {
@@ -409,7 +408,7 @@ pst_err_t consumer_tend_group(struct pst_consumer *consumer, struct pst_error *e
 {
     pst_err_t code = PST_ERR_NONE;
 
-    if (consumer->has_news) /* first: partitions that are lost are not committed */
+    if (consumer->has_news) /* before the auto-commit, so that lost partitions are not committed */
         code = take_news(consumer, error);
     if (client_now_us(consumer->client) >= consumer->auto_commit_at_us) {
         pst_consumer_commit_async(consumer, NULL, 0, NULL, NULL, NULL);
@@ -441,7 +440,7 @@ static pst_err_t subscribe(struct pst_consumer *consumer, struct subscribing *su
     if (consumer->in_callback || (!consumer->subscribed && !list_is_empty(&consumer->cursors)))
         return error_set(error, PST_ERR_INVALID_ARGUMENT,
                          "partitions are assigned by pst_consumer_assign, or this is a callback");
-    consumer_leave_poll(consumer); /* the time to the first poll counts, too */
+    consumer_leave_poll(consumer); /* max.poll.interval.ms also limits the time to the first poll */
     subscribing->enrolment = consumer->enrolment;
     reactor_run(&consumer->client->reactor, enrolment_subscribe, subscribing);
     if (subscribing->code != PST_ERR_NONE)
@@ -488,7 +487,7 @@ pst_err_t pst_consumer_subscribe_pattern(struct pst_consumer *consumer, const ch
     return subscribe(consumer, &subscribing, on_rebalance, arg, error);
 }
 
-/* False: time is up. */
+/* Returns false if the deadline passes first. */
 static bool await_leave(struct pst_consumer *consumer, int64_t deadline_us)
 {
     pthread_mutex_lock(&consumer->lock);
@@ -531,7 +530,7 @@ pst_err_t pst_consumer_close(struct pst_consumer *consumer, int64_t timeout_ms, 
                             "session's end will tell it");
 }
 
-/* ---- questions ---- */
+/* ---- queries ---- */
 
 pst_err_t pst_consumer_committed(struct pst_consumer *consumer, const struct pst_partition_name *partitions,
                                  size_t count, int64_t timeout_ms, const struct pst_group_offsets **ret,

@@ -1,5 +1,7 @@
-/* What a consumer asks the partitions' leaders about offsets: where to begin (ListOffsets), and whether the
- * log still is the one that was read (OffsetForLeaderEpoch, KIP-320).  The reactor's thread only. */
+/* The consumer's offset requests to partition leaders: ListOffsets finds where to start, and
+ * OffsetForLeaderEpoch detects log truncation (KIP-320).
+ *
+ * Thread: the reactor's. */
 #include "client/consumer/consumer.h"
 
 #include "client/core/request.h"
@@ -14,7 +16,7 @@
 struct inquiry {
     struct request request;
     struct pst_consumer *consumer;
-    struct parts parts; /* offset: the timestamp, or the epoch, that is asked about */
+    struct parts parts; /* each `offset` holds the requested timestamp or epoch */
 };
 
 static struct inquiry *inquiry_of(struct request *request)
@@ -28,7 +30,7 @@ static void free_inquiry(struct request *request)
     free(inquiry_of(request));
 }
 
-/* ---- where to begin ---- */
+/* ---- ListOffsets ---- */
 
 static bool fill_timestamps(struct request *request, int16_t version, struct arena *arena, void *message)
 {
@@ -63,7 +65,7 @@ static bool fill_timestamps(struct request *request, int16_t version, struct are
     return true;
 }
 
-/* With the lock. */
+/* The caller holds the lock. */
 static void offset_found(struct pst_consumer *consumer, struct part *part, pst_err_t code, int64_t offset,
                          int32_t epoch)
 {
@@ -78,7 +80,7 @@ static void offset_found(struct pst_consumer *consumer, struct part *part, pst_e
         cursor_place(cursor, offset, epoch);
         cursor->checked_epoch = part->epoch;
     } else if (code == PST_ERR_NONE && cursor->target != PST_TIME_LATEST) {
-        cursor->target = PST_TIME_LATEST; /* no record that late */
+        cursor->target = PST_TIME_LATEST; /* no record is that recent */
     } else if (code == PST_ERR_NONE || cursor_trouble_passes(code)) {
         cursor_ask_again(consumer, cursor, code);
     } else {
@@ -102,7 +104,7 @@ static void take_found_offsets(struct inquiry *inquiry, const struct list_offset
         }
 }
 
-/* ---- whether it is the same log ---- */
+/* ---- OffsetForLeaderEpoch ---- */
 
 static bool fill_epochs(struct request *request, int16_t version, struct arena *arena, void *message)
 {
@@ -135,7 +137,8 @@ static bool fill_epochs(struct request *request, int16_t version, struct arena *
     return true;
 }
 
-/* With the lock.  end: where the epoch ended in the leader's log; -1: it cannot say. */
+/* The caller holds the lock.  `end` is the epoch's end offset in the leader's log, or -1 if the leader
+ * does not know it. */
 static void epoch_ended(struct pst_consumer *consumer, struct part *part, pst_err_t code, int64_t end,
                         int32_t epoch)
 {
@@ -176,7 +179,7 @@ static void take_epochs(struct inquiry *inquiry, const struct offset_for_leader_
         }
 }
 
-/* ---- both ---- */
+/* ---- both requests ---- */
 
 static void inquiry_answered(struct request *request, pst_err_t code, const char *text, const void *response)
 {
@@ -205,7 +208,8 @@ static void inquiry_answered(struct request *request, pst_err_t code, const char
     consumer_pump(consumer);
 }
 
-/* With the lock.  One request with everything this node must be asked; NULL: nothing. */
+/* The caller holds the lock.  Builds one request for one leader from the cursors in `state`.  Returns NULL
+ * if there is nothing to request. */
 static struct inquiry *collect_inquiry(struct pst_consumer *consumer, enum cursor_state state, int64_t now_us,
                                        struct channel **ret_channel)
 {
@@ -269,7 +273,7 @@ void consumer_ask_offsets(struct pst_consumer *consumer)
                                           .response_schema = &list_offsets_response_schema,
                                           .fill = fill_timestamps};
     static const struct request epochs = {.api_key = API_OFFSET_FOR_LEADER_EPOCH,
-                                          .version_min = 3, /* before, it was for brokers only */
+                                          .version_min = 3, /* older versions are only for brokers */
                                           .version_max = 4,
                                           .schema = &offset_for_leader_epoch_request_schema,
                                           .response_schema = &offset_for_leader_epoch_response_schema,

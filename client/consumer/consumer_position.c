@@ -1,4 +1,4 @@
-/* Which partitions a consumer reads, and where in them. */
+/* Manual assignment, seeking, positions and pausing. */
 #include "client/consumer/consumer.h"
 
 #include <stdlib.h>
@@ -69,7 +69,7 @@ pst_err_t pst_consumer_assign(struct pst_consumer *consumer, const struct pst_as
     return code;
 }
 
-/* With the lock on success. */
+/* On success, returns with the consumer's lock held. */
 static pst_err_t lock_cursor(struct pst_consumer *consumer, const char *topic, int32_t partition,
                              struct cursor **ret, struct pst_error *error)
 {

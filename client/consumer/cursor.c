@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define FAILURES_UNTOLD 10 /* in a row: some seconds */
+#define FAILURES_UNTOLD 10 /* consecutive failures before an error is reported: a few seconds */
 
 /* auto.offset.reset, in the order of its choices */
 enum { RESET_TO_LATEST, RESET_TO_EARLIEST, RESET_NONE };
@@ -68,9 +68,9 @@ void cursor_truncate(struct pst_consumer *consumer, struct cursor *cursor, int64
     int32_t checked_epoch = cursor->checked_epoch;
     char text[PST_ERROR_TEXT_BYTES];
 
-    cursor->generation++; /* nothing fetched ahead is given out any more */
+    cursor->generation++; /* discards the prefetched records */
     cursor->end_told = -1;
-    if (cursor->fetch_offset != cursor->position) { /* which may be all there is to it: that is asked next */
+    if (cursor->fetch_offset != cursor->position) { /* the consumed records may match: validate them */
         cursor_place(cursor, cursor->position, cursor->position_epoch);
     } else if (client_option(consumer->client, OPTION_OFFSET_RESET) == RESET_NONE) {
         snprintf(text, sizeof text, "offset %lld was read, but the new leader's log differs %s%lld",
@@ -149,7 +149,7 @@ bool cursor_trouble_passes(pst_err_t code)
     return error_may_pass(code) || code == PST_ERR_CLOSED || code == PST_ERR_BAD_RESPONSE;
 }
 
-/* ---- parts of requests ---- */
+/* ---- partitions in requests ---- */
 
 bool parts_add(struct parts *parts, struct cursor *cursor, int64_t offset, int32_t epoch)
 {
@@ -201,7 +201,7 @@ void parts_free(struct pst_consumer *consumer, struct parts *parts)
     *parts = (struct parts){0};
 }
 
-/* Answers usually come in the order of the request. */
+/* Responses usually have the request's order. */
 struct part *parts_find(struct parts *parts, size_t *hint, struct str name, const struct uuid *id,
                         int32_t partition)
 {

@@ -1,7 +1,7 @@
-/* An assigned partition and where the consumer stands in it; and the way requests refer to partitions that
- * may have moved, or gone, when the answer comes.
+/* A cursor is an assigned partition with the consumer's position in it.  Requests refer to cursors through
+ * struct part, because a cursor may be moved or unassigned before the response arrives.
  *
- * Threads: everything here under the consumer's lock. */
+ * Threads: the consumer's lock guards everything here. */
 #ifndef PENSTOCK_CLIENT_CONSUMER_CURSOR_H
 #define PENSTOCK_CLIENT_CONSUMER_CURSOR_H
 
@@ -12,74 +12,76 @@
 struct pst_consumer;
 
 enum cursor_state {
-    CURSOR_RECALL,    /* the group's committed offset must be asked for */
-    CURSOR_RECALLING, /* it is being asked for */
-    CURSOR_RESOLVE,   /* an offset must be asked for: `target` says which */
-    CURSOR_RESOLVING, /* it is being asked for */
-    CURSOR_CHECK,     /* the leader has changed: is fetch_offset still in the same log? */
-    CURSOR_CHECKING,  /* it is being asked for */
-    CURSOR_FETCH,     /* fetch_offset may be fetched */
+    CURSOR_RECALL,    /* needs the group's committed offset */
+    CURSOR_RECALLING, /* OffsetFetch is in flight */
+    CURSOR_RESOLVE,   /* needs the offset for `target` */
+    CURSOR_RESOLVING, /* ListOffsets is in flight */
+    CURSOR_CHECK,     /* the leader has changed, so fetch_offset needs validation */
+    CURSOR_CHECKING,  /* OffsetForLeaderEpoch is in flight */
+    CURSOR_FETCH,     /* ready to fetch from fetch_offset */
     CURSOR_FETCHING,
-    CURSOR_STOPPED, /* an error was told; a seek starts it again */
+    CURSOR_STOPPED, /* an error was reported; a seek restarts the cursor */
 };
 
 struct cursor {
     struct list link;
-    unsigned references; /* the assignment, requests and chunks */
-    unsigned generation; /* of seeks: what older requests bring is dropped */
+    unsigned references; /* from the assignment, requests and chunks */
+    unsigned generation; /* rises with each seek, so that older responses are discarded */
     struct topic *topic;
-    struct uuid topic_id; /* as it was when the consumer last looked; zero: not known yet */
+    struct uuid topic_id; /* as last seen by the consumer; zero if not known yet */
     int32_t partition;
     enum cursor_state state;
     bool assigned;
     bool paused;
-    bool unknown_told;      /* that the topic or the partition does not exist */
-    unsigned missing_since; /* the topic's answers when it first lacked the partition; 0: never */
-    int64_t target;         /* CURSOR_RESOLVE: a timestamp, or PST_TIME_LATEST or _EARLIEST */
+    bool unknown_told;      /* the missing topic or partition has been reported */
+    unsigned missing_since; /* the topic's response count when it first lacked the partition, or 0 */
+    int64_t target;         /* for CURSOR_RESOLVE: a timestamp, PST_TIME_LATEST or PST_TIME_EARLIEST */
     int64_t fetch_offset;
-    int32_t fetch_epoch;       /* of the batch before it; -1: not known */
-    int32_t checked_epoch;     /* the leader's, when it was seen to have that log; -1: never */
-    int64_t position;          /* next to give out; NO_OFFSET: not resolved */
-    int32_t position_epoch;    /* of the batch before it; -1: not known */
-    int64_t low, high, stable; /* NO_OFFSET: not told */
-    int64_t end_told;          /* the offset PST_ERR_PARTITION_EOF was told at */
+    int32_t fetch_epoch;       /* of the batch before fetch_offset; -1 if unknown */
+    int32_t checked_epoch;     /* the leader epoch in which fetch_offset was validated; -1 if never */
+    int64_t position;          /* the next offset to return; NO_OFFSET if unknown */
+    int32_t position_epoch;    /* of the batch before `position`; -1 if unknown */
+    int64_t low, high, stable; /* log start, high watermark and last stable offset, or NO_OFFSET */
+    int64_t end_told;          /* the offset at which PST_ERR_PARTITION_EOF was reported */
     size_t queued_bytes;
     int64_t retry_at_us;
     unsigned failures;
-    int32_t replica; /* the leader sent us there to fetch (client.rack); -1: to the leader itself */
+    int32_t replica; /* the preferred read replica (client.rack); -1 for the leader */
     int64_t replica_until_us;
 };
 
-/* With one reference, assigned, not yet placed.  NULL: out of memory. */
+/* Returns an assigned cursor with one reference and no position, or NULL if memory runs out. */
 struct cursor *cursor_new(struct pst_consumer *consumer, const char *topic, int32_t partition);
 void cursor_drop(struct cursor *cursor);
-/* To an offset, or PST_OFFSET_*. */
+/* Seeks to an offset or to PST_OFFSET_*. */
 void cursor_move(struct pst_consumer *consumer, struct cursor *cursor, int64_t offset);
-/* To a known offset, and the epoch of what is before it (-1: not known). */
+/* Sets a known offset, and the leader epoch of the record before it (-1 if unknown). */
 void cursor_place(struct cursor *cursor, int64_t offset, int32_t epoch);
-/* The leader's log has something else from `end` on (-1: it cannot say) than what was fetched. */
+/* Handles truncation: the leader's log diverges from the fetched records at `end` (-1 if unknown). */
 void cursor_truncate(struct pst_consumer *consumer, struct cursor *cursor, int64_t end, int32_t epoch);
-/* What auto.offset.reset says, or stopped with an event.  code: why. */
+/* Applies auto.offset.reset.  If that is "none", stops the cursor and reports `code`. */
 void cursor_reset(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code);
-/* Again later. */
+/* Delays the cursor's next request by the retry backoff. */
 void cursor_back_off(struct pst_consumer *consumer, struct cursor *cursor);
-/* The same, and perhaps of another leader.  An error that lasts, and is not one that Kafka calls retriable,
- * is told once.  So is a damaged batch, which only a repair can remove. */
+/* Backs off and refreshes the metadata, because the leader may have changed.  A persistent error is
+ * reported once if Kafka does not call it retriable.  So is CORRUPT_MESSAGE, which only a repair of the
+ * log can end. */
 void cursor_ask_again(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code);
-/* Until the application moves it; it is told why.  offset, text: as for consumer_tell. */
+/* Stops the cursor until the next seek, and reports the error.  `offset` and `text` are as for
+ * consumer_tell. */
 void cursor_stop(struct pst_consumer *consumer, struct cursor *cursor, pst_err_t code, int64_t offset,
                  const char *text);
-/* NULL: not assigned. */
+/* Returns NULL if the partition is not assigned. */
 struct cursor *cursor_find(struct pst_consumer *consumer, const char *topic, int32_t partition);
 
-/* Trouble that passes without the application's help. */
+/* Returns true if the consumer retries this error without the application's help. */
 bool cursor_trouble_passes(pst_err_t code);
 
-/* A partition in a request, as it was when asked. */
+/* A partition in a request, with the cursor's state when the request was built. */
 struct part {
-    struct cursor *cursor; /* NULL: answered */
+    struct cursor *cursor; /* NULL once its response has been handled */
     unsigned generation;
-    int64_t offset; /* of a fetch; of an inquiry: the timestamp */
+    int64_t offset; /* the fetch offset, or the timestamp or epoch to look up */
     int32_t epoch;
 };
 
@@ -89,18 +91,19 @@ struct parts {
     size_t capacity;
 };
 
-/* Those of a topic next to each other. */
+/* Groups the partitions by topic. */
 void parts_sort(struct parts *parts);
-/* Whether the topic of number i is another one than that before it. */
+/* Returns true if item i has a different topic than the item before it. */
 bool parts_is_new_topic(const struct parts *parts, size_t i);
-/* False: out of memory. */
+/* Returns false if memory runs out. */
 bool parts_add(struct parts *parts, struct cursor *cursor, int64_t offset, int32_t epoch);
-/* Takes the lock. */
+/* Takes the consumer's lock itself. */
 void parts_free(struct pst_consumer *consumer, struct parts *parts);
-/* By name, or by id when id is not NULL; *hint makes answers in the order of the request cheap. */
+/* Finds a partition by topic id, or by name if `id` is NULL.  *hint makes this fast for responses that
+ * have the request's order. */
 struct part *parts_find(struct parts *parts, size_t *hint, struct str name, const struct uuid *id,
                         int32_t partition);
-/* Nobody has moved the cursor since. */
+/* Returns true if the cursor is still assigned and has not been moved since the request. */
 bool part_is_current(const struct part *part);
 void part_done(struct part *part);
 

@@ -17,7 +17,7 @@ struct group_identity enrolment_identity(const struct enrolment *enrolment)
                                    .generation = membership->last_generation};
 }
 
-/* ---- the application's thread hears of it ---- */
+/* ---- events for the application's thread ---- */
 
 static void publish_change(struct enrolment *enrolment)
 {
@@ -47,7 +47,7 @@ void enrolment_fail(struct enrolment *enrolment, pst_err_t code, const char *tex
 {
     struct pst_consumer *consumer = enrolment->consumer;
 
-    publish_change(enrolment); /* the loss of the partitions comes first */
+    publish_change(enrolment); /* report the lost partitions before the error */
     pthread_mutex_lock(&consumer->lock);
     consumer->news.failure = code;
     snprintf(consumer->news.text, sizeof consumer->news.text, "group %.100s: %.140s", enrolment->group_id,
@@ -72,7 +72,7 @@ static void group_coordinator_answered(struct coordinator *coordinator, pst_err_
     enrolment_pump(enrolment);
 }
 
-/* ---- the membership's requests ---- */
+/* ---- membership requests ---- */
 
 static void free_member_request(struct request *request)
 {
@@ -112,7 +112,7 @@ static void member_answered(struct request *base, pst_err_t code, const char *te
     enrolment_pump(enrolment);
 }
 
-/* The coordinator's own channel for whoever asks for membership. */
+/* Returns the separate connection to the coordinator for membership requests. */
 static struct channel *member_channel(struct enrolment *enrolment)
 {
     struct node *node = enrolment->coordinator.node;
@@ -133,7 +133,7 @@ void enrolment_send(struct enrolment *enrolment, enum membership_step step, cons
     struct member_request *request = calloc(1, sizeof *request);
     struct cluster *cluster = &enrolment->client->cluster;
 
-    if (enrolment->current != NULL) /* a leave takes its place */
+    if (enrolment->current != NULL) /* a leave replaces the request in flight */
         request_withdraw(enrolment->current);
     enrolment->current = NULL;
     if (request == NULL) {
@@ -149,7 +149,7 @@ void enrolment_send(struct enrolment *enrolment, enum membership_step step, cons
     request->whole = enrolment->membership.changed || step == MEMBERSHIP_JOIN;
     enrolment->current = &request->request;
     membership_sent(&enrolment->membership, step, client_now_us(enrolment->client));
-    /* leaving goes past a join that may wait for minutes */
+    /* A leave uses another connection, so that it does not queue behind a join that may take minutes. */
     request_send(enrolment->client, &request->request,
                  step == MEMBERSHIP_LEAVE
                      ? cluster_channel(cluster, enrolment->coordinator.node, CHANNEL_CONTROL)
@@ -157,14 +157,14 @@ void enrolment_send(struct enrolment *enrolment, enum membership_step step, cons
                  &enrolment->under_way, timeout_ms);
 }
 
-/* ---- the round ---- */
+/* ---- the pump ---- */
 
 static int64_t earlier(int64_t a, int64_t b)
 {
     return a < b ? a : b;
 }
 
-/* The application must poll now and then. */
+/* Enforces max.poll.interval.ms. */
 static int64_t watch_polls(struct enrolment *enrolment, int64_t now_us)
 {
     int64_t polled_us = atomic_load(&enrolment->consumer->polled_us);
@@ -180,7 +180,7 @@ static int64_t watch_polls(struct enrolment *enrolment, int64_t now_us)
     return enrolment->membership.absent ? INT64_MAX : expires_us;
 }
 
-/* False: it has to wait for something. */
+/* Returns false if the step has to wait. */
 static bool take_step(struct enrolment *enrolment, enum membership_step step)
 {
     if (enrolment->coordinator.node == NULL) {
@@ -209,7 +209,7 @@ static bool take_step(struct enrolment *enrolment, enum membership_step step)
     return false;
 }
 
-/* Somebody may wait in pst_consumer_close: for commits under way, too. */
+/* Wakes a thread in pst_consumer_close, which waits for the leave and for pending commits. */
 static void tell_leaving(struct enrolment *enrolment)
 {
     struct pst_consumer *consumer = enrolment->consumer;
@@ -224,14 +224,14 @@ static void tell_leaving(struct enrolment *enrolment)
     pthread_mutex_unlock(&consumer->lock);
 }
 
-/* Returns when to look again. */
+/* Returns the time of the next check. */
 static int64_t pump_enrolment_once(struct enrolment *enrolment)
 {
     int64_t now_us = client_now_us(enrolment->client), wake_us = INT64_MAX, next_us = INT64_MAX;
     enum membership_step step;
 
     enrolment->needs_coordinator = false;
-    next_us = enrolment_pump_commits(enrolment, now_us); /* first: a step may end what they speak for */
+    next_us = enrolment_pump_commits(enrolment, now_us); /* first: a step may end the membership */
     if (enrolment->membership.wanted || enrolment->pattern != NULL)
         next_us = earlier(next_us,
                           earlier(watch_polls(enrolment, now_us), enrolment_watch_topics(enrolment, now_us)));
@@ -268,14 +268,14 @@ void enrolment_pump(struct enrolment *enrolment)
         reactor_arm(&enrolment->client->reactor, &enrolment->timer, next_us);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void on_enrolment_timer(struct timer *timer)
 {
     enrolment_pump(CONTAINER_OF(timer, struct enrolment, timer));
 }
 
-/* partition.assignment.strategy: the first one all members know is chosen. */
+/* Parses partition.assignment.strategy.  The group uses an assignor that all its members support. */
 static pst_err_t read_strategies(struct enrolment *enrolment, struct pst_error *error)
 {
     const char *at = enrolment->client->config->text[OPTION_STRATEGY];
@@ -313,7 +313,7 @@ static void init_membership(struct enrolment *enrolment)
     struct uuid id = uuid_random();
 
     membership_init(&enrolment->membership, &membership);
-    if (!membership.classic) /* a member of the consumer protocol names itself */
+    if (!membership.classic) /* in the consumer protocol, the member generates its own id */
         uuid_format(&id, enrolment->membership.id);
 }
 

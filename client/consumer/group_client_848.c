@@ -1,4 +1,4 @@
-/* The consumer protocol (KIP-848): one request does everything. */
+/* The consumer protocol (KIP-848), in which ConsumerGroupHeartbeat also joins and leaves. */
 #include "client/consumer/group_client.h"
 #include "msg/consumer_group_heartbeat.h"
 #include "protocol/api.h"
@@ -6,9 +6,9 @@
 #include <stdlib.h>
 
 #define EPOCH_LEAVES        (-1)
-#define EPOCH_LEAVES_STATIC (-2) /* and comes back */
+#define EPOCH_LEAVES_STATIC (-2) /* a static member that will return */
 
-/* Topics by id, as the coordinator wants to hear it. */
+/* Lists the owned partitions by topic id, as the coordinator expects. */
 static bool fill_owned_topics(const struct enrolment *enrolment, struct arena *arena,
                               struct consumer_group_heartbeat_request *request)
 {
@@ -84,7 +84,7 @@ static bool fill_consumer_heartbeat(struct request *base, int16_t version, struc
     return fill_subscription(enrolment, version, arena, it) && fill_owned_topics(enrolment, arena, it);
 }
 
-/* Keeps what the coordinator wants this member to have. */
+/* Stores the target assignment. */
 static bool keep_wanted(struct enrolment *enrolment,
                         const struct consumer_group_heartbeat_response_assignment *assignment)
 {

@@ -64,7 +64,7 @@ static bool fill_join(struct request *request, int16_t version, struct arena *ar
     return fill_offers(enrolment, arena, it);
 }
 
-/* The leader needs the partition counts of everybody's topics. */
+/* Starts the assignment on the group leader, which needs the partition counts of all members' topics. */
 static bool start_plan(struct enrolment *enrolment, const struct join_group_response *joined)
 {
     struct plan *plan = plan_new(enrolment->chosen, joined);
@@ -101,7 +101,7 @@ static void take_join(struct member_request *request, const void *response)
         membership_joined(&enrolment->membership, joined->member_id, joined->generation_id);
 }
 
-/* It is answered when all members have joined, or had time to. */
+/* The coordinator responds when all members have joined or the rebalance timeout has expired. */
 void enrolment_join(struct enrolment *enrolment)
 {
     struct request request = {.api_key = API_JOIN_GROUP,
@@ -186,7 +186,7 @@ bool enrolment_sync(struct enrolment *enrolment)
     return true;
 }
 
-/* ---- staying and leaving ---- */
+/* ---- heartbeats and leaving ---- */
 
 static bool fill_heartbeat(struct request *request, int16_t version, struct arena *arena, void *message)
 {
@@ -244,7 +244,7 @@ static bool fill_leave(struct request *request, int16_t version, struct arena *a
 
 static void take_leave(struct member_request *request, const void *response)
 {
-    (void)response; /* whatever it says, we are out */
+    (void)response; /* the member is out, even after an error */
     membership_left(&request->enrolment->membership);
 }
 
@@ -260,7 +260,7 @@ void enrolment_leave(struct enrolment *enrolment)
         enrolment_send(enrolment, MEMBERSHIP_LEAVE, &request, take_leave, timeout_of(enrolment));
         return;
     }
-    /* a static member says nothing: its place is kept until its session ends */
+    /* A static member sends no LeaveGroup, and stays in the group until its session expires. */
     if (enrolment->current != NULL)
         request_withdraw(enrolment->current);
     enrolment->current = NULL;

@@ -1,12 +1,12 @@
-/* What the leader of a classic group must know of the topics before it divides them: how many partitions they
- * have, and in which racks these are. */
+/* Collects what the leader of a classic group needs to assign partitions: the topics' partition counts and
+ * the racks of their replicas. */
 #include "client/consumer/group_client.h"
 
 #include "common/hashmap.h"
 
 #include <stdlib.h>
 
-/* The brokers' racks, numbered from 1 in the map.  NULL: out of memory. */
+/* Maps the brokers' racks to numbers from 1.  Returns NULL if memory runs out. */
 static struct hashmap *number_racks(const struct cluster *cluster)
 {
     struct hashmap *numbers = hashmap_new();
@@ -29,7 +29,7 @@ static uint32_t rack_number(const struct hashmap *numbers, struct str rack)
     return (uint32_t)(uintptr_t)hashmap_get(numbers, rack) - 1;
 }
 
-/* NULL: not known. */
+/* Returns NULL if memory runs out. */
 static const struct strategy_racks *racks_of(struct cluster *cluster, const struct topic *topic,
                                              const struct hashmap *numbers, struct arena *arena)
 {
@@ -53,7 +53,7 @@ static const struct strategy_racks *racks_of(struct cluster *cluster, const stru
     return racks;
 }
 
-/* Without memory the partitions are divided as if there were no racks. */
+/* If memory runs out, the partitions are assigned without regard to racks. */
 static void find_racks(struct enrolment *enrolment)
 {
     struct cluster *cluster = &enrolment->client->cluster;
@@ -64,7 +64,7 @@ static void find_racks(struct enrolment *enrolment)
         return;
     plan->group.rack_count = (uint32_t)hashmap_count(numbers);
     for (size_t m = 0; m < plan->group.member_count; m++)
-        if (plan->racks[m].length > 0) /* in a rack without brokers it matches nothing */
+        if (plan->racks[m].length > 0) /* a rack without brokers matches no replica */
             plan->group.members[m].rack = hashmap_get(numbers, plan->racks[m]) == NULL
                                               ? plan->group.rack_count
                                               : rack_number(numbers, plan->racks[m]);

@@ -1,4 +1,4 @@
-/* What the consumer subscribes to, and how its topics change. */
+/* The consumer's subscription, and changes of its topics. */
 #include "client/consumer/group_client.h"
 
 #include "msg/metadata.h"
@@ -14,7 +14,7 @@ static int compare_topic_names(const void *a, const void *b)
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-/* Takes the array over.  True: it is another list than before. */
+/* Takes ownership of the array.  Returns true if the list has changed. */
 static bool replace_topics(struct enrolment *enrolment, const char **topics, size_t count)
 {
     size_t kept = 0;
@@ -37,7 +37,7 @@ static bool replace_topics(struct enrolment *enrolment, const char **topics, siz
     return true;
 }
 
-/* False: out of memory. */
+/* Returns false if memory runs out. */
 static bool intern_names(struct cluster *cluster, const char *const *names, size_t count, const char **ret)
 {
     for (size_t i = 0; i < count; i++) {
@@ -79,7 +79,7 @@ static pst_err_t subscribe_pattern(struct subscribing *it)
     enum pst_status status = PST_OK;
     char *pattern;
 
-    if (enrolment->membership.config.classic) /* else it is the coordinator's to judge */
+    if (enrolment->membership.config.classic) /* otherwise the coordinator validates the pattern */
         status = regex_new(str_of(it->pattern), &regex, why);
     if (status == PST_INVALID) {
         snprintf(it->text, sizeof it->text, "%s", why);
@@ -108,7 +108,7 @@ void enrolment_subscribe(void *arg)
         return;
     if (enrolment->pattern == NULL)
         membership_subscribe(&enrolment->membership, enrolment->topics, enrolment->topic_count);
-    else if (!enrolment->membership.config.classic) /* the coordinator looks for the topics */
+    else if (!enrolment->membership.config.classic) /* the coordinator matches the topics */
         membership_subscribe(&enrolment->membership, NULL, 0);
     enrolment_pump(enrolment);
 }
@@ -125,7 +125,7 @@ void enrolment_unsubscribe(void *arg)
     enrolment_pump(enrolment);
 }
 
-/* ---- all topics, for a pattern ---- */
+/* ---- listing all topics for a pattern ---- */
 
 struct listing {
     struct request request;
@@ -175,7 +175,7 @@ static void take_listing(struct enrolment *enrolment, const struct metadata_resp
             topics[count++] = topic->name;
     }
     if (topics == NULL || !enrolment->membership.config.classic)
-        free(topics); /* the coordinator knows what matches */
+        free(topics); /* the coordinator does the matching */
     else if (replace_topics(enrolment, topics, count) || enrolment->pattern_is_new)
         membership_subscribe(&enrolment->membership, enrolment->topics, enrolment->topic_count);
     enrolment->pattern_is_new = false;
@@ -224,7 +224,7 @@ static void list_wanted_topics(struct enrolment *enrolment)
 
 /* ---- changes ---- */
 
-/* The leader has divided partitions; now there are more, or their replicas are in other racks. */
+/* Returns true if a topic's partition count or racks have changed since this leader assigned it. */
 static bool has_changed(const struct enrolment *enrolment)
 {
     for (size_t i = 0; i < enrolment->watched_count; i++) {
@@ -242,7 +242,7 @@ int64_t enrolment_watch_topics(struct enrolment *enrolment, int64_t now_us)
     struct partition_list target = {0};
 
     if (has_changed(enrolment)) {
-        enrolment->watched_count = 0; /* the next leader looks again */
+        enrolment->watched_count = 0; /* the next group leader starts to watch again */
         membership_ask_rebalance(&enrolment->membership);
     }
     if (enrolment->wanted_unknown && enrolment_resolve(enrolment, &target))
@@ -270,8 +270,7 @@ bool enrolment_resolve(struct enrolment *enrolment, struct partition_list *ret)
         if (topic == NULL) {
             enrolment->wanted_unknown = true;
         } else if (topic->internal && enrolment->pattern != NULL) {
-            continue; /* the coordinator's patterns match these, too: the member has them, and does not read
-                       */
+            continue; /* the coordinator's pattern also matches internal topics; do not read them */
         } else if (!partition_list_add(ret, topic->name, wanted->partition)) {
             partition_list_free(ret);
             return false;

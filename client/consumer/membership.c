@@ -41,7 +41,7 @@ const struct partition_list *membership_owned(const struct membership *membershi
     return membership_is_changing(membership) ? &membership->before : &membership->owned;
 }
 
-/* The application shall have `owned` from now on; the list's memory is taken over. */
+/* Starts to change the application's assignment to `owned`.  Takes ownership of the list's memory. */
 static void begin_change(struct membership *membership, enum membership_change change,
                          struct partition_list *owned)
 {
@@ -72,7 +72,7 @@ static void take_generation(struct membership *membership, int32_t generation)
     membership->last_generation = generation;
 }
 
-/* The coordinator knows this member no more. */
+/* The coordinator no longer knows this member. */
 static void lose_all(struct membership *membership)
 {
     struct partition_list nothing = {0};
@@ -88,7 +88,7 @@ static void lose_all(struct membership *membership)
         begin_change(membership, CHANGE_LOSE, &nothing);
 }
 
-/* ---- the application ---- */
+/* ---- calls from the application ---- */
 
 void membership_subscribe(struct membership *membership, const char *const *topics, size_t count)
 {
@@ -98,7 +98,7 @@ void membership_subscribe(struct membership *membership, const char *const *topi
     membership->rejoin = true;
     membership->changed = true;
     if (!membership->config.classic)
-        membership->heartbeat_at_us = 0; /* which tells it */
+        membership->heartbeat_at_us = 0; /* the heartbeat sends the subscription */
     membership->not_before_us = 0;
     membership->failures = 0;
     membership->leaving = false;
@@ -112,9 +112,9 @@ void membership_ask_rebalance(struct membership *membership)
 void membership_change_done(struct membership *membership, uint64_t number, int64_t now_us)
 {
     if (number != membership->change_number)
-        return; /* another one has come since */
+        return; /* a newer change has replaced it */
     membership->change_done = number;
-    if (!membership->config.classic) { /* the coordinator waits to hear of it */
+    if (!membership->config.classic) { /* the coordinator waits for the acknowledgement */
         membership->changed = true;
         membership->heartbeat_at_us = now_us;
     }
@@ -141,7 +141,7 @@ void membership_leave(struct membership *membership)
     membership_free(membership);
 }
 
-/* The coordinator knows of it, or soon will. */
+/* Returns true if the coordinator knows this member, or soon will. */
 static bool has_traces(const struct membership *membership)
 {
     return membership_is_in(membership) || (membership->config.classic && membership->id[0] != '\0');
@@ -152,7 +152,7 @@ bool membership_is_out(const struct membership *membership)
     return !has_traces(membership);
 }
 
-/* ---- what to do ---- */
+/* ---- the next step ---- */
 
 static bool is_subscribed_topic(const struct membership *membership, const char *topic)
 {
@@ -172,7 +172,7 @@ static bool is_subscribed_topic(const struct membership *membership, const char 
     return false;
 }
 
-/* Before a classic member joins.  True: the application has to give something up first. */
+/* Called before a classic member joins.  Returns true if the application must revoke partitions first. */
 static bool release_owned(struct membership *membership)
 {
     struct partition_list kept = {0};
@@ -183,7 +183,7 @@ static bool release_owned(struct membership *membership)
 
             if (is_subscribed_topic(membership, item->topic) &&
                 !partition_list_add(&kept, item->topic, item->partition))
-                break; /* without memory more is given up than necessary */
+                break; /* out of memory: revoke more than necessary */
         }
     if (kept.count == membership->owned.count) {
         partition_list_free(&kept);
@@ -191,12 +191,12 @@ static bool release_owned(struct membership *membership)
     }
     partition_list_free(&membership->last);
     if (!partition_list_add_rest(&membership->last, &membership->owned, NULL))
-        partition_list_free(&membership->last); /* a sticky leader will know less */
+        partition_list_free(&membership->last); /* a sticky assignor will not know them */
     begin_change(membership, CHANGE_RELEASE, &kept);
     return true;
 }
 
-/* Under the consumer protocol: the coordinator wants it to have something else. */
+/* Consumer protocol: starts a change if the target differs from the assignment. */
 static void reconcile(struct membership *membership)
 {
     struct partition_list owned = {0};
@@ -230,14 +230,14 @@ enum membership_step membership_next(struct membership *membership, int64_t now_
         return MEMBERSHIP_SYNC;
     if (!membership_is_changing(membership)) {
         if (!membership->config.classic && membership_is_in(membership)) {
-            if (!membership->changed) /* the last change has been told */
+            if (!membership->changed) /* the last change has been acknowledged */
                 reconcile(membership);
         } else if (membership->rejoin && !(membership->config.classic && release_owned(membership))) {
             return MEMBERSHIP_JOIN;
         }
     }
     if (!membership_is_in(membership))
-        return rest(INT64_MAX, ret_wake_us); /* until the change is through */
+        return rest(INT64_MAX, ret_wake_us); /* until the change is complete */
     return now_us >= membership->heartbeat_at_us ? MEMBERSHIP_HEARTBEAT
                                                  : rest(membership->heartbeat_at_us, ret_wake_us);
 }
@@ -252,7 +252,7 @@ void membership_sent(struct membership *membership, enum membership_step step, i
     membership->heartbeat_at_us = now_us + membership->config.heartbeat_interval_us;
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static void succeeded(struct membership *membership)
 {
@@ -303,7 +303,7 @@ void membership_told(struct membership *membership, struct str id, int32_t epoch
     take_generation(membership, epoch);
     if (interval_us > 0)
         membership->config.heartbeat_interval_us = interval_us;
-    if (!membership->changed) /* else the coordinator must hear of the change at once */
+    if (!membership->changed) /* otherwise a heartbeat must report the change at once */
         membership->heartbeat_at_us = now_us + membership->config.heartbeat_interval_us;
     if (target != NULL)
         membership_retarget(membership, target);
@@ -345,7 +345,7 @@ enum membership_verdict membership_refused(struct membership *membership, enum m
     if (step == MEMBERSHIP_JOIN)
         membership->rejoin = true;
     if (!membership->config.classic)
-        membership->changed = true; /* nobody knows what was heard */
+        membership->changed = true; /* the coordinator may not have received the request */
     switch (code) {
     case KAFKA_REBALANCE_IN_PROGRESS:
         membership->joined = false;
@@ -370,7 +370,7 @@ enum membership_verdict membership_refused(struct membership *membership, enum m
     default:
         if (pst_err_is_retriable(code))
             return try_step_later(membership, now_us);
-        if (step == MEMBERSHIP_LEAVE) { /* the session's end will do it */
+        if (step == MEMBERSHIP_LEAVE) { /* the session timeout will remove the member */
             membership_left(membership);
             return MEMBERSHIP_GOES_ON;
         }

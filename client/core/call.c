@@ -8,12 +8,12 @@
 
 #define REPLY_ARENA_BYTES (256u * 1024u * 1024u)
 
-/* Shared by the waiting thread and the reactor; the last of the two frees it. */
+/* Shared by the waiting thread and the reactor.  The last of the two to drop it frees it. */
 struct sync_call {
     struct exchange exchange;
     struct mail mail;
     struct pst_client *client;
-    const struct call *call; /* valid until settled */
+    const struct call *call; /* valid until `settled` is set */
     pthread_mutex_t lock;
     pthread_cond_t ended;
     bool settled;
@@ -89,7 +89,7 @@ static struct node *target_node(struct cluster *cluster, const struct call *call
         if (node != NULL)
             return node;
         if (cluster->answers == 0)
-            return NULL; /* wait for metadata rather than bother the wrong one */
+            return NULL; /* wait for metadata instead of sending to the wrong broker */
     }
     return cluster_any_node(cluster);
 }
@@ -179,7 +179,7 @@ static pst_err_t send_once(struct pst_client *client, const struct call *call, s
         return error_set_code(error, PST_ERR_NO_MEMORY);
     reactor_post(&client->reactor, &sync->mail);
     pthread_mutex_lock(&sync->lock);
-    while (!sync->settled) /* the channel keeps the deadline */
+    while (!sync->settled) /* the channel enforces the deadline */
         pthread_cond_wait(&sync->ended, &sync->lock);
     pthread_mutex_unlock(&sync->lock);
     code = sync->code == PST_ERR_NONE ? decode_reply(sync, call, ret, error)

@@ -1,6 +1,6 @@
-/* A request made by an application thread that waits for the answer: what administration is built from.
+/* A blocking request from an application thread.  The admin functions are built on it.
  *
- * Thread: any but the reactor's. */
+ * Thread: any except the reactor's. */
 #ifndef PENSTOCK_CLIENT_CORE_CALL_H
 #define PENSTOCK_CLIENT_CORE_CALL_H
 
@@ -8,19 +8,20 @@
 #include "common/arena.h"
 #include "protocol/message.h"
 
-#define ITEMS_MAX 1000000u /* an application may give to one call: topics, partitions, resources */
+#define ITEMS_MAX 1000000u /* the most topics, partitions or resources in one call */
 
 enum call_target { CALL_ANY, CALL_CONTROLLER, CALL_BROKER };
 
 struct call {
     enum call_target target;
-    int32_t broker; /* CALL_BROKER */
+    int32_t broker; /* for CALL_BROKER */
     int16_t api_key;
     int16_t version_min;
     int16_t version_max;
     const struct message_schema *request_schema;
     void *request; /* borrowed until the call returns */
-    /* Bends the request to the version chosen; may be NULL.  Reactor's thread, while the caller waits. */
+    /* Adapts the request to the negotiated version; may be NULL.  Runs on the reactor's thread while the
+     * caller waits. */
     void (*shape)(void *request, int16_t version);
     const struct message_schema *response_schema;
     int64_t deadline_us;
@@ -28,9 +29,9 @@ struct call {
 
 struct reply {
     int16_t version;
-    int32_t broker;        /* who answered; -1: a bootstrap address */
-    char address[300];     /* of it */
-    int64_t round_trip_us; /* sending to answer, connection set-up included when there was none */
+    int32_t broker;        /* the broker that responded; -1 for a bootstrap address */
+    char address[300];     /* that broker's address */
+    int64_t round_trip_us; /* from encoding the request to receiving the response */
     struct frame_ref *frame;
     struct arena *arena;
     void *message; /* a struct of response_schema, with views into the frame */
@@ -38,14 +39,15 @@ struct reply {
 
 int64_t call_deadline_us(const struct pst_client *client, int64_t timeout_ms);
 
-/* Sends and waits.  Broken connections and missing brokers are tried again until the deadline.  On success
- * the reply is the caller's to reply_free. */
+/* Sends the request and waits for the response.  Retries until the deadline if the connection breaks or
+ * the broker is unknown.  On success the caller must free the reply with reply_free. */
 pst_err_t call_send(struct pst_client *client, const struct call *call, struct reply *ret,
                     struct pst_error *error);
 void reply_free(struct reply *reply);
 
-/* Waits a back-off (or until metadata changes) before another attempt; PST_ERR_TIMED_OUT when the deadline is
- * nearer, with the last trouble in the text; PST_ERR_TLS, PST_ERR_AUTHENTICATION: no use waiting. */
+/* Waits for the retry backoff, or until the metadata changes.  Returns PST_ERR_TIMED_OUT, with the last
+ * connection error in the text, if the deadline has passed.  Returns PST_ERR_TLS or PST_ERR_AUTHENTICATION
+ * if retrying is pointless. */
 pst_err_t call_pause(struct pst_client *client, unsigned attempt, int64_t deadline_us, const char *what,
                      struct pst_error *error);
 

@@ -15,7 +15,7 @@ static uint64_t seed(void)
 }
 
 static pthread_once_t watched = PTHREAD_ONCE_INIT;
-static unsigned forks; /* between the first process that made a client and this one */
+static unsigned forks; /* forks between the first process that created a client and this one */
 
 static void count_fork(void)
 {

@@ -9,10 +9,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PATIENCE_US          1000000 /* with a busy machine */
+#define PATIENCE_US          1000000 /* slack for a busy machine */
 #define METADATA_ARENA_BYTES (256u * 1024u * 1024u)
-#define NODES_MAX            100000 /* a hostile answer must not eat all memory */
-#define LOOK_PAUSE_MS_MAX    10000  /* between two looks for what is missing */
+#define NODES_MAX            100000 /* a hostile response must not use up all memory */
+#define LOOK_PAUSE_MS_MAX    10000  /* longest interval between polls for a missing topic or leader */
 
 static void ask_now(struct cluster *cluster);
 
@@ -258,12 +258,12 @@ void cluster_learn_leader(struct cluster *cluster, struct topic *topic, int32_t 
     pthread_mutex_unlock(&cluster->lock);
 }
 
-/* ---- asking ---- */
+/* ---- Metadata requests ---- */
 
 struct inquiry {
     struct exchange exchange;
     struct cluster *cluster;
-    bool creating; /* asks only for topics that may be created by asking */
+    bool creating; /* requests only the topics that may be auto-created */
 };
 
 static bool may_create(const struct topic *topic)
@@ -271,8 +271,8 @@ static bool may_create(const struct topic *topic)
     return topic->may_create && !topic->known;
 }
 
-/* One flag of the request says whether asking creates, so topics that may be created are asked for by
- * themselves, in turn with all the others. */
+/* One flag enables auto-creation for the whole request.  Topics that may be auto-created therefore get a
+ * request of their own, which alternates with the request for all topics. */
 static bool choose_creating(struct cluster *cluster)
 {
     bool creating = false;
@@ -359,13 +359,13 @@ static void apply_partition_metadata(struct topic *topic, const struct metadata_
         return;
     leader = &topic->leaders[from->partition_index];
     if (from->leader_epoch >= 0 && from->leader_epoch < leader->epoch)
-        return; /* older than what another broker has told */
+        return; /* older than the epoch that another broker reported */
     *leader = (struct leader){from->leader_id, from->leader_epoch, from->error_code};
     if (from->error_code == KAFKA_LEADER_NOT_AVAILABLE)
         leader->node_id = -1;
 }
 
-/* 0 without client.rack: nobody looks. */
+/* Returns 0 without client.rack, because racks are not used then. */
 static uint64_t sum_racks(struct cluster *cluster, const struct topic *topic)
 {
     uint64_t sum = 0;
@@ -386,7 +386,7 @@ static uint64_t sum_racks(struct cluster *cluster, const struct topic *topic)
     return sum;
 }
 
-/* After its deletion.  Consumers still ask for it, which must not create it again. */
+/* Forgets a deleted topic.  Consumers still request its metadata, which must not create it again. */
 static void forget_deleted_topic(struct topic *topic)
 {
     topic->known = false;
@@ -407,12 +407,12 @@ static void apply_topic_metadata(struct cluster *cluster, const struct metadata_
     topic->answers++;
     topic->error = from->error_code;
     if (from->error_code != 0) {
-        /* twice in a row: one broker may not have heard of the topic yet */
+        /* requires two responses in a row, because one broker may not know the topic yet */
         if (topic->known && was_missing && from->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
             forget_deleted_topic(topic);
         return;
     }
-    if (!uuid_equal(&topic->id, &from->topic_id)) /* created anew: its epochs start again */
+    if (!uuid_equal(&topic->id, &from->topic_id)) /* the topic was recreated, so its epochs start again */
         topic->partition_count = 0;
     topic->id = from->topic_id;
     topic->internal = from->is_internal;
@@ -441,7 +441,7 @@ static bool is_at(const char *host, uint16_t port, const char *address)
     return same;
 }
 
-/* With the lock. */
+/* The caller holds `lock`. */
 static void forget_trouble(struct cluster *cluster)
 {
     cluster->trouble[0] = '\0';
@@ -456,8 +456,8 @@ bool cluster_lacks_broker(const struct cluster *cluster)
            reactor_now_us(cluster->env.reactor) < cluster->unreachable_until_us;
 }
 
-/* Whether the answer still names the broker that cannot be reached: it says nothing about that one's health.
- */
+/* Returns true if the response still lists the unreachable broker.  Such a response says nothing about
+ * that broker's health. */
 static bool names_unreachable(const struct cluster *cluster, const struct metadata_response *response)
 {
     for (int32_t i = 0; cluster_lacks_broker(cluster) && i < response->brokers_count; i++) {
@@ -486,7 +486,7 @@ static void apply_answer(struct cluster *cluster, const struct metadata_response
     pthread_mutex_unlock(&cluster->lock);
 }
 
-/* Whether the topic, or a leader of a partition, is missing and may come. */
+/* Returns true if the topic, a needed partition or a leader is missing and may still appear. */
 static bool is_lacking(const struct topic *topic)
 {
     if (topic->answers == 0 || (topic->error != 0 && error_may_pass(topic->error)))
@@ -499,9 +499,9 @@ static bool is_lacking(const struct topic *topic)
     return false;
 }
 
-/* Time until the next look for what is missing: an eighth of the time for which it has been missing.  A new
- * leader is found at once, and a topic that never comes back costs next to nothing.  INT64_MAX: nothing is
- * missing. */
+/* Returns the time until the next poll for a missing topic or leader: an eighth of the time for which it
+ * has been missing.  A new leader is then found quickly, and a topic that never returns costs almost
+ * nothing.  Returns INT64_MAX if nothing is missing. */
 static int64_t look_pause_us(struct cluster *cluster)
 {
     int64_t now_us = reactor_now_us(cluster->env.reactor), newest_us = 0, pause_us;
@@ -620,9 +620,9 @@ static void refresh_due(struct timer *timer)
         ask_now(cluster);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
-/* Whether nobody but the brokers themselves has given us this address. */
+/* Returns true if the address came from the brokers and is not in bootstrap.servers. */
 static bool is_advertised(const struct cluster *cluster, const char *address)
 {
     for (size_t i = 0; i < cluster->bootstrap_count; i++)
@@ -636,11 +636,11 @@ static void note_trouble(struct channel_env *env, const char *address, int64_t f
 {
     struct cluster *cluster = CONTAINER_OF(env, struct cluster, env);
     bool advertised = failing_until_us > 0 && is_advertised(cluster, address);
-    int64_t pauses_us =
-        2 * cluster->config->number[OPTION_RETRY_MAX] * 1000; /* of whoever needs the broker */
+    /* the backoff of the requests that need the broker */
+    int64_t pauses_us = 2 * cluster->config->number[OPTION_RETRY_MAX] * 1000;
 
     pthread_mutex_lock(&cluster->lock);
-    if (advertised || !cluster_lacks_broker(cluster)) { /* else what lasts counts for more */
+    if (advertised || !cluster_lacks_broker(cluster)) { /* otherwise keep the persistent error */
         forget_trouble(cluster);
         if (advertised)
             snprintf(cluster->trouble, sizeof cluster->trouble,

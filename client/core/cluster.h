@@ -1,9 +1,9 @@
-/* What the client knows of the cluster: brokers with their channels, topics with their partitions' leaders.
+/* The metadata cache: brokers with their channels, and topics with their partition leaders.
  *
- * Thread: written by the reactor's thread only, under `lock`; read there without it, elsewhere under it.  The
- * map of topics is used under `lock` everywhere, because any thread adds names.  Nodes and topics are never
- * freed before the client, so pointers to them stay good; their number is bounded by what the application
- * names and the cluster has. */
+ * Threads: only the reactor writes, and it holds `lock` to do so.  The reactor reads without the lock;
+ * other threads need it.  The topic map always needs the lock, because any thread may add names.  Nodes
+ * and topics are freed only with the client, so pointers to them stay valid.  Their number is bounded by
+ * the topics that the application uses and the brokers in the cluster. */
 #ifndef PENSTOCK_CLIENT_CORE_CLUSTER_H
 #define PENSTOCK_CLIENT_CORE_CLUSTER_H
 
@@ -13,52 +13,52 @@
 #include "common/uuid.h"
 #include "protocol/link/channel.h"
 
-/* One connection each, because a broker answers a connection's requests in order: a fetch that waits for data
- * must not keep a produce waiting. */
+/* Each use has its own connection, because a broker responds to a connection's requests in order.  A fetch
+ * that waits for data must not delay a produce request. */
 enum channel_use {
     CHANNEL_CONTROL,
     CHANNEL_PRODUCE,
     CHANNEL_USE_COUNT
-}; /* consumers have channels of their own */
+}; /* consumers have their own channels */
 
 struct node {
-    int32_t id; /* -1: a bootstrap address */
+    int32_t id; /* -1 for a bootstrap address */
     char *host;
     uint16_t port;
-    char *rack;                                  /* NULL: not told */
+    char *rack;                                  /* NULL if not reported */
     struct channel *channels[CHANNEL_USE_COUNT]; /* NULL until first used */
-    unsigned produce_in_flight;                  /* requests, of all producers */
+    unsigned produce_in_flight;                  /* requests of all producers together */
 };
 
 struct leader {
-    int32_t node_id; /* -1: none */
-    int32_t epoch;   /* -1: not told */
+    int32_t node_id; /* -1 if there is no leader */
+    int32_t epoch;   /* -1 if not reported */
     int16_t error;
 };
 
 struct topic {
     char *name;
-    struct uuid id;   /* zero: not told */
-    pst_err_t error;  /* of the topic as a whole, from the last answer */
-    unsigned answers; /* answers that spoke of it */
+    struct uuid id;   /* zero if not reported */
+    pst_err_t error;  /* the topic-level error of the last response */
+    unsigned answers; /* Metadata responses that included this topic */
     int32_t partition_count;
     struct leader *leaders;
     struct replicas replicas;
-    uint64_t racks;  /* a sum that changes when replicas move to other racks; 0 without client.rack */
-    bool known;      /* it exists, as far as the last answers say */
-    bool internal;   /* the cluster's own, as __consumer_offsets */
-    bool may_create; /* asking for it may create it */
+    uint64_t racks;  /* a hash that changes when replicas move to other racks; 0 without client.rack */
+    bool known;      /* the topic exists, according to the last responses */
+    bool internal;   /* such as __consumer_offsets */
+    bool may_create; /* a Metadata request may auto-create it */
 
-    /* the reactor's */
-    int32_t sought_count;     /* partitions that somebody needs a leader of */
-    int64_t lacking_since_us; /* it or a leader is missing, and the cluster looks for it; 0: all there */
+    /* used only by the reactor */
+    int32_t sought_count;     /* the highest partition whose leader is needed, plus 1 */
+    int64_t lacking_since_us; /* since when the topic or a leader is missing; 0 if nothing is */
 };
 
-/* On the reactor's thread. */
+/* Callbacks on the reactor's thread. */
 struct cluster_listener {
     struct list link;
-    void (*changed)(struct cluster_listener *listener); /* after every answer */
-    /* A broker and this client do not accept each other: see error_is_refusal. */
+    void (*changed)(struct cluster_listener *listener); /* after every Metadata response */
+    /* The TLS handshake or authentication failed; see error_is_refusal. */
     void (*refused)(struct cluster_listener *listener, pst_err_t code, const char *text);
 };
 
@@ -66,73 +66,75 @@ struct cluster {
     struct channel_env env;
     const struct pst_config *config;
     pthread_mutex_t lock;
-    pthread_cond_t changed; /* CLOCK_MONOTONIC; topics, nodes or troubles changed */
+    pthread_cond_t changed; /* CLOCK_MONOTONIC; topics, nodes or the last error changed */
     struct hashmap *topics;
     struct node **nodes;
     size_t node_count;
-    size_t bootstrap_count; /* the first so many nodes */
-    size_t next_node;       /* where to ask next */
+    size_t bootstrap_count; /* the bootstrap addresses come first in `nodes` */
+    size_t next_node;       /* the next node to try */
     int32_t controller_id;
     char *cluster_id;
-    uint64_t answers;                   /* metadata answers so far */
-    char trouble[PST_ERROR_TEXT_BYTES]; /* the last failure of a connection; "" since the last success */
-    pst_err_t trouble_code;             /* of it */
-    /* The trouble's address, when a broker cannot be reached where the others say it is; else NULL.  Answers
-     * do not end such trouble before unreachable_until_us. */
+    uint64_t answers;                   /* Metadata responses so far */
+    char trouble[PST_ERROR_TEXT_BYTES]; /* the last connection error; "" after a success */
+    pst_err_t trouble_code;             /* its code */
+    /* The address of the last error if it is an advertised address that cannot be reached, and otherwise
+     * NULL.  Metadata responses do not clear such an error before unreachable_until_us. */
     char *unreachable;
     int64_t unreachable_until_us;
 
     struct list listeners;
     struct timer refresh;
-    bool refreshing; /* a request is on its way */
+    bool refreshing; /* a Metadata request is in flight */
     bool last_was_creating;
-    bool again;          /* another one is wanted after it */
-    _Atomic bool urgent; /* set with a new name, cleared when it is asked for: no back-off for it */
+    bool again;          /* another refresh was requested meanwhile */
+    _Atomic bool urgent; /* a new topic has not been requested yet, so skip the backoff */
     int64_t last_asked_us;
-    unsigned failures; /* in a row */
+    unsigned failures; /* consecutive */
     struct mail wake;
     _Atomic bool wake_posted;
 };
 
-/* Begins with bootstrap.servers.  PST_ERR_INVALID_CONFIG, PST_ERR_NO_MEMORY.  The client fills in
- * env and config before. */
+/* Starts the cache with bootstrap.servers.  The caller sets `env` and `config` first.  Can fail with
+ * PST_ERR_NO_MEMORY. */
 pst_err_t cluster_cache_open(struct cluster *cluster, struct pst_error *error);
 void cluster_cache_close(struct cluster *cluster);
 
-/* Any thread.  The topic, known or not; new names are asked for, and created by that when may_create and
- * allow.auto.create.topics say so.  NULL: out of memory. */
+/* Any thread.  Returns the topic's entry, whether or not the topic exists, or NULL if memory runs out.  A
+ * new name triggers a Metadata request, which auto-creates the topic if may_create and
+ * allow.auto.create.topics are set. */
 struct topic *cluster_topic(struct cluster *cluster, const char *name, bool may_create);
-/* Any thread.  The leader epoch to send for a commit that the application has filled in.  An epoch of 0 may
- * be a field that was never set, and would make the group's next consumer go back to where epoch 0 ended.  So
- * 0 becomes -1 unless the partition is known to be in epoch 0. */
+/* Any thread.  Returns the leader epoch to send for a commit that the application has filled in.  An epoch
+ * of 0 may be a field that was never set, and would rewind the group's next consumer to the end of epoch
+ * 0.  So 0 becomes -1, unless the partition is known to be in epoch 0. */
 int32_t cluster_commit_epoch(struct cluster *cluster, const struct pst_commit *commit);
-/* Any thread.  Metadata is stale: ask soon, but not oftener than retry.backoff.ms. */
+/* Any thread.  Refreshes the metadata soon, but at most once per retry.backoff.ms. */
 void cluster_refresh(struct cluster *cluster);
 
-/* Any thread.  Why brokers cannot be reached at the moment; PST_ERR_NONE: no trouble is known. */
+/* Any thread.  Returns the current connection error, or PST_ERR_NONE. */
 pst_err_t cluster_trouble(struct cluster *cluster, struct pst_error *error);
-/* Any thread.  The same if waiting is of no use: none of the brokers asked will have us. */
+/* Any thread.  Returns the current connection error only if retrying is pointless: a TLS or authentication
+ * failure that is not limited to one advertised address. */
 pst_err_t cluster_refusal(struct cluster *cluster, struct pst_error *error);
 
-/* With the lock.  Somebody needs a broker that cannot be reached where the others say it is. */
 bool cluster_lacks_broker(const struct cluster *cluster);
 
-/* Reactor's thread.  NULL: no such broker (yet). */
+/* Reactor's thread.  Returns NULL if the broker is not known (yet). */
 struct node *cluster_node(const struct cluster *cluster, int32_t id);
-/* Reactor's thread.  A node to ask anything: one that is connected if there is one. */
+/* Reactor's thread.  Returns a node for a request that any broker can handle, preferring a connected one. */
 struct node *cluster_any_node(struct cluster *cluster);
-/* Reactor's thread.  NULL: out of memory. */
+/* Reactor's thread.  Returns NULL if memory runs out. */
 struct channel *cluster_channel(struct cluster *cluster, struct node *node, enum channel_use use);
-/* Reactor's thread.  The leader's node; NULL: none known. */
+/* Reactor's thread.  Returns the leader's node, or NULL if no leader is known. */
 struct node *cluster_leader(struct cluster *cluster, const struct topic *topic, int32_t partition,
                             int32_t *ret_epoch);
-/* Reactor's thread.  There is no leader, and somebody needs one.  True: the cluster looks for it by itself,
- * ever more rarely; false: call cluster_refresh, without any lock. */
+/* Reactor's thread.  Records that the caller needs a leader for a partition that has none.  Returns true
+ * if the cache is already polling for it, with growing intervals.  Otherwise the caller must call
+ * cluster_refresh, holding no lock. */
 bool cluster_seeks_leader(struct topic *topic, int32_t partition);
-/* Reactor's thread.  A broker's answer named a newer leader (KIP-951). */
+/* Reactor's thread.  Records a newer leader that a Produce or Fetch response named (KIP-951). */
 void cluster_learn_leader(struct cluster *cluster, struct topic *topic, int32_t partition, int32_t leader_id,
                           int32_t leader_epoch);
-/* Reactor's thread.  By topic id; NULL: none. */
+/* Reactor's thread.  Returns NULL if no topic has this id. */
 struct topic *cluster_topic_by_id(struct cluster *cluster, const struct uuid *id);
 
 #endif

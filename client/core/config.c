@@ -38,7 +38,7 @@ const char *config_key(enum option_id id)
     return options[id].key;
 }
 
-/* Levenshtein distance of two short words, by rows. */
+/* The Levenshtein distance of two short keys, computed row by row. */
 #define KEY_LENGTH_MAX 64u
 
 static unsigned word_distance(const char *a, const char *b)
@@ -68,7 +68,7 @@ static unsigned word_distance(const char *a, const char *b)
     return row[b_length];
 }
 
-/* What librdkafka, and so kcat, calls keys that have another name in Kafka and here. */
+/* librdkafka's (and kcat's) names for keys that have a different name in Kafka and here. */
 static const char *const foreign_keys[][2] = {
     {"auto.commit.enable", "enable.auto.commit"},
     {"batch.num.messages", "batch.size"},
@@ -90,7 +90,7 @@ static const char *const foreign_keys[][2] = {
     {"topic.metadata.refresh.interval.ms", "metadata.max.age.ms"},
 };
 
-/* NULL: no key is similar. */
+/* Returns NULL if no key is similar. */
 static const char *nearest_key(const char *key)
 {
     unsigned best = UINT32_MAX;
@@ -111,7 +111,7 @@ static const char *nearest_key(const char *key)
     return best <= 2 + strlen(key) / 4 ? nearest : NULL;
 }
 
-/* The place of `value` in a comma-separated list, and how it is written there; -1: not in it. */
+/* Returns the index of `value` in a comma-separated list, or -1.  *ret is its spelling in the list. */
 static int64_t choice_index(const char *choices, const char *value, struct str *ret)
 {
     size_t length = strlen(value);
@@ -144,7 +144,7 @@ static pst_err_t check_addresses(const struct option *option, const char *value,
                : error_set(error, PST_ERR_INVALID_CONFIG, "%s=%s names nobody", option->key, value);
 }
 
-/* ret_text: the value as it is written in options.def, if it is there. */
+/* *ret_text is the value, spelled as in options.def if it is one of the choices. */
 static pst_err_t parse_value(const struct option *option, const char *value, int64_t *ret,
                              struct str *ret_text, struct pst_error *error)
 {
@@ -274,7 +274,7 @@ int16_t config_acks(const struct pst_config *config)
     return acks[config->number[OPTION_ACKS]];
 }
 
-/* What idempotence needs of other keys; NULL: all there. */
+/* Returns the setting that idempotence requires and the config lacks, or NULL. */
 static const char *idempotence_obstacle(const struct pst_config *config)
 {
     if (config_acks(config) != -1)
@@ -286,7 +286,8 @@ static const char *idempotence_obstacle(const struct pst_config *config)
     return NULL;
 }
 
-/* A first pause above the longest one: whichever was set counts, of two that were the longest. */
+/* Resolves an initial backoff that exceeds its maximum.  The maximum wins if it was set explicitly;
+ * otherwise it is raised. */
 static void settle_pauses(struct pst_config *config, enum option_id first, enum option_id longest)
 {
     if (config->number[first] <= config->number[longest])

@@ -1,8 +1,7 @@
-/* The configuration of a client: one row of options.def per key, text as given and its checked value side by
- * side.
+/* A client's configuration.  Each key is a row of options.def, and has its string and its parsed value.
  *
- * Thread: a config belongs to its user; a client reads a private copy, which never changes, from any thread.
- */
+ * Threads: a config belongs to the application.  A client has a private, immutable copy that any thread
+ * may read. */
 #ifndef PENSTOCK_CLIENT_CORE_CONFIG_H
 #define PENSTOCK_CLIENT_CORE_CONFIG_H
 
@@ -16,18 +15,19 @@ enum option_id {
 #undef OPTION
 
 struct pst_config {
-    int64_t number[OPTION_COUNT]; /* value, 0 or 1, or place in the choices */
+    int64_t number[OPTION_COUNT]; /* the number, 0 or 1, or the index in the choices */
     char *text[OPTION_COUNT];
-    bool given[OPTION_COUNT]; /* set by the user, whatever the value */
+    bool given[OPTION_COUNT]; /* set explicitly, even if to the default */
 };
 
-/* A copy in which what depends on other keys is settled (idempotence gives way to acks, retries and in-flight
- * settings that rule it out, unless it was asked for).  PST_ERR_INVALID_CONFIG, PST_ERR_NO_MEMORY. */
+/* Makes a copy and resolves the settings that depend on each other.  For example, idempotence is disabled
+ * if acks, retries or the in-flight limit rule it out, unless it was enabled explicitly.  Can fail with
+ * PST_ERR_INVALID_CONFIG or PST_ERR_NO_MEMORY. */
 pst_err_t config_settle(const struct pst_config *config, struct pst_config **ret, struct pst_error *error);
 
-/* "linger.ms" */
+/* Returns the key's name, such as "linger.ms". */
 const char *config_key(enum option_id id);
-/* -1, 0 or 1. */
+/* Returns -1, 0 or 1. */
 int16_t config_acks(const struct pst_config *config);
 
 #endif

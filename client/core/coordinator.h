@@ -1,4 +1,4 @@
-/* Finding the broker that coordinates a group or a transactional.id, in the background.
+/* Finds the coordinator of a group or a transactional.id in the background.
  *
  * Thread: the reactor's. */
 #ifndef PENSTOCK_CLIENT_CORE_COORDINATOR_H
@@ -12,19 +12,20 @@ struct coordinator {
     struct pst_client *client;
     enum coordinator_kind kind;
     const char *key;
-    struct list *under_way; /* the owner's requests */
-    /* After every answer.  code: PST_ERR_NONE, or what no patience will cure. */
+    struct list *under_way; /* the owner's list of requests in flight */
+    /* Called after every response.  `code` is PST_ERR_NONE or an error that is not retriable. */
     void (*answered)(struct coordinator *coordinator, pst_err_t code, const char *text);
 
-    struct node *node; /* NULL: not known, or lost */
+    struct node *node; /* NULL if unknown or lost */
     bool seeking;
-    int64_t seek_at_us; /* not before */
-    unsigned failures;  /* in a row */
+    int64_t seek_at_us; /* the earliest time for the next request */
+    unsigned failures;  /* consecutive */
 };
 
-/* Asks for it, unless it is known, being asked for, or too soon: then seek_at_us says when. */
+/* Sends FindCoordinator, unless the coordinator is known, a request is in flight, or seek_at_us has not
+ * come. */
 void coordinator_seek(struct coordinator *coordinator);
-/* Whether an error means that it has to be found again. */
+/* Returns true if the error means that the coordinator must be looked up again. */
 bool coordinator_is_to_blame(pst_err_t code);
 
 #endif

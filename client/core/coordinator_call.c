@@ -7,7 +7,7 @@
 static const char *const kinds[] = {"group", "transactional.id"};
 
 struct finding {
-    struct find_coordinator_request request; /* first: shape gets it */
+    struct find_coordinator_request request; /* must be first: shape_finding casts it to this struct */
     struct str key;
     enum coordinator_kind kind;
 };
@@ -22,7 +22,7 @@ static void shape_finding(void *request, int16_t version)
     finding->request.coordinator_keys_count = version < 4 ? 0 : 1;
 }
 
-/* One attempt. */
+/* Sends one FindCoordinator request. */
 static pst_err_t ask_coordinator(struct pst_client *client, const struct coordinator_call *it,
                                  int64_t deadline_us, int32_t *ret_broker, struct pst_error *error)
 {
@@ -71,7 +71,7 @@ static bool coordinator_trouble_passes(pst_err_t code)
            code == KAFKA_CONCURRENT_TRANSACTIONS;
 }
 
-/* One attempt: the reply is good when this returns 0. */
+/* Makes one attempt.  The reply is valid if this returns 0. */
 static pst_err_t try_coordinator(struct pst_client *client, struct coordinator_call *it, struct reply *ret,
                                  struct pst_error *error)
 {
@@ -101,7 +101,7 @@ pst_err_t coordinator_call_send(struct pst_client *client, struct coordinator_ca
         int64_t patience_ms = client_option(client, OPTION_REQUEST_TIMEOUT);
         pst_err_t code;
 
-        /* it may have moved while it is silent */
+        /* limit each attempt: a coordinator that does not respond may have moved */
         it->call.deadline_us = call_deadline_us(client, patience_ms);
         if (it->call.deadline_us > deadline_us)
             it->call.deadline_us = deadline_us;

@@ -1,7 +1,7 @@
-/* A call that only the coordinator of a group or of a transactional.id can answer: finds it, asks it, and
- * follows it when it moves.
+/* A blocking request to the coordinator of a group or a transactional.id.  Finds the coordinator, and
+ * finds it again if it moves.
  *
- * Thread: any but the reactor's. */
+ * Thread: any except the reactor's. */
 #ifndef PENSTOCK_CLIENT_CORE_COORDINATOR_CALL_H
 #define PENSTOCK_CLIENT_CORE_COORDINATOR_CALL_H
 
@@ -9,16 +9,17 @@
 #include "client/core/coordinator.h"
 
 struct coordinator_call {
-    struct call call; /* target and deadline are filled in */
+    struct call call; /* coordinator_call_send sets the target and the deadline */
     enum coordinator_kind kind;
     const char *key;
-    int32_t *remembered; /* id of the last one; -1: none.  NULL: it is looked for each time */
-    /* The answer's error about the key as a whole. */
+    int32_t *remembered; /* caches the coordinator's id (-1 if unknown); NULL to look it up every time */
+    /* Returns the response's error for the group or transactional.id as a whole. */
     pst_err_t (*error_of)(const void *response, int16_t version);
 };
 
-/* On success the reply is the caller's to reply_free, whatever error the answer has that is not about the
- * coordinator; *ret_coordinator (may be NULL) is the broker that gave it. */
+/* Retries coordinator errors, and succeeds even if the response holds any other error.  On success the
+ * caller must free the reply with reply_free, and *ret_coordinator (if not NULL) is the broker that
+ * responded. */
 pst_err_t coordinator_call_send(struct pst_client *client, struct coordinator_call *it, int64_t deadline_us,
                                 struct reply *ret, int32_t *ret_coordinator, struct pst_error *error);
 

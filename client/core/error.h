@@ -1,5 +1,4 @@
-/* How functions of the library tell their caller what went wrong: a code, and a sentence written where it is
- * known. */
+/* Reports errors to the library's caller: a code, and a message written where the cause is known. */
 #ifndef PENSTOCK_CLIENT_CORE_ERROR_H
 #define PENSTOCK_CLIENT_CORE_ERROR_H
 
@@ -7,19 +6,21 @@
 #include "common/status.h"
 #include "common/str.h"
 
-/* Stores code and text (error may be NULL) and returns the code. */
+/* Stores the code and the message, unless `error` is NULL, and returns the code. */
 pst_err_t error_set(struct pst_error *error, pst_err_t code, const char *format, ...) PRINTF_LIKE(3, 4);
-/* The same with the code's own sentence. */
+/* Like error_set, with the code's standard message. */
 pst_err_t error_set_code(struct pst_error *error, pst_err_t code);
-/* The same with the peer's words, when there are some. */
+/* Like error_set, with the broker's message if it sent one. */
 pst_err_t error_set_words(struct pst_error *error, pst_err_t code, struct str words);
-/* PST_ERR_TLS, PST_ERR_AUTHENTICATION: it goes on until settings change, here or there.  The application is
- * told at once, and whatever works in the background tries on as if the connection had broken. */
+/* Returns true for PST_ERR_TLS and PST_ERR_AUTHENTICATION, which persist until the client's or the
+ * broker's settings change.  The application gets such an error at once, while background work retries as
+ * after a broken connection. */
 bool error_is_refusal(pst_err_t code);
-/* Whether it is worth asking again: what Kafka calls retriable, and errors nobody can say anything of,
- * because the broker has no code for them or this library does not know the code. */
+/* Returns true if a retry is worthwhile: for Kafka's retriable errors, for UNKNOWN_SERVER_ERROR, and for
+ * codes that this library does not know. */
 bool error_may_pass(pst_err_t code);
-/* An item's outcome: the peer's words when there are some, else the code's sentence; "" on success. */
+/* Sets an item's outcome.  The text is the broker's message, or else the code's standard message; "" on
+ * success. */
 void outcome_set(struct pst_outcome *outcome, pst_err_t code, struct str words);
 
 #endif

@@ -15,7 +15,8 @@ size_t leader_find(const struct leader_item *items, const size_t *chosen, size_t
     return SIZE_MAX;
 }
 
-/* The leader now.  PST_ERR_NONE with NO_NODE: wait.  Other codes are final for this item. */
+/* Finds the current leader.  PST_ERR_NONE with NO_NODE means "retry later".  Errors are final for this
+ * item. */
 static pst_err_t find_leader(struct cluster *cluster, struct leader_item *item, unsigned asked_before,
                              int32_t *ret_node)
 {
@@ -71,7 +72,7 @@ static pst_err_t do_node(struct pst_client *client, struct leader_work *work, st
     return code;
 }
 
-/* One pass over what is open.  *ret_open: how many still are. */
+/* Makes one pass over the open items.  *ret_open is the number that remain open. */
 static pst_err_t do_pass(struct pst_client *client, struct leader_work *work, struct leader_item *items,
                          size_t count, unsigned pass, size_t *chosen, int32_t *nodes, size_t *ret_open,
                          struct pst_error *error)
@@ -112,7 +113,7 @@ static pst_err_t do_pass(struct pst_client *client, struct leader_work *work, st
     return PST_ERR_NONE;
 }
 
-/* Time is over: what has been answered at least once keeps that answer. */
+/* Handles the timeout.  An item that got at least one response keeps that outcome. */
 static pst_err_t give_up_items(struct leader_item *items, size_t count, pst_err_t code)
 {
     bool answered = false;

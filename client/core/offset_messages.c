@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-/* Whether item i begins a new topic; neighbours of the same topic share an entry. */
+/* True if item i starts a new topic.  Adjacent items of the same topic share an entry. */
 #define IS_NEW_TOPIC(items, i) ((i) == 0 || strcmp((items)[i].topic, (items)[(i)-1].topic) != 0)
 
 bool offset_commit_fill(struct offset_commit_request *request, struct arena *arena,
@@ -47,7 +47,7 @@ void offset_commit_take(const struct offset_commit_response *response, struct ps
         outcome_set(&commits[i].outcome, PST_ERR_BAD_RESPONSE, STR_LITERAL("the answer does not mention it"));
     for (int32_t t = 0; t < response->topics_count; t++)
         for (int32_t p = 0; p < response->topics[t].partitions_count; p++)
-            for (size_t tried = 0; tried < count; tried++) { /* usually in the order asked */
+            for (size_t tried = 0; tried < count; tried++) { /* usually in the request's order */
                 struct pst_commit *commit = &commits[(hint + tried) % count];
 
                 if (commit->partition != response->topics[t].partitions[p].partition_index ||
@@ -59,7 +59,7 @@ void offset_commit_take(const struct offset_commit_response *response, struct ps
             }
 }
 
-/* Versions below 8 ask for one group. */
+/* Versions below 8 request a single group. */
 static bool fill_old(struct offset_fetch_request *request, struct arena *arena,
                      const struct pst_partition_name *partitions, size_t count)
 {

@@ -1,5 +1,5 @@
-/* Partitions by topic name and number, each once, in order once sorted.  Names are borrowed: they must live
- * as long as the list.  Thread: none of its own. */
+/* A list of topic partitions, which is ordered and free of duplicates after sorting.  The names are
+ * borrowed and must outlive the list.  The list has no lock. */
 #ifndef PENSTOCK_CLIENT_CORE_PARTITION_LIST_H
 #define PENSTOCK_CLIENT_CORE_PARTITION_LIST_H
 
@@ -11,19 +11,19 @@ struct partition_list {
     size_t capacity;
 };
 
-/* Puts one at the end.  False: out of memory, unchanged. */
+/* Appends a partition.  Returns false, with the list unchanged, if memory runs out. */
 bool partition_list_add(struct partition_list *list, const char *topic, int32_t partition);
-/* By name and number, without repeats. */
+/* Sorts by topic and partition, and removes duplicates. */
 void partition_list_sort(struct partition_list *list);
 /* The list must be sorted. */
 bool partition_list_has(const struct partition_list *list, const char *topic, int32_t partition);
-/* Both sorted. */
+/* Both lists must be sorted. */
 bool partition_list_equal(const struct partition_list *a, const struct partition_list *b);
-/* Adds to `to` what is in `from` and not in `without` (sorted; NULL: nothing is left out).  False: out of
- * memory. */
+/* Appends to `to` the items of `from` that are not in `without`, which is sorted or NULL.  Returns false
+ * if memory runs out. */
 bool partition_list_add_rest(struct partition_list *to, const struct partition_list *from,
                              const struct partition_list *without);
-/* Frees the memory; the list is empty then. */
+/* Frees the items and leaves the list empty. */
 void partition_list_free(struct partition_list *list);
 
 #endif

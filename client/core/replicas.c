@@ -27,7 +27,7 @@ void replicas_read(struct replicas *replicas, const struct metadata_response_top
         if (is_known_partition(&from->partitions[i], partition_count))
             starts[from->partitions[i].partition_index] += (uint32_t)from->partitions[i].replica_nodes_count;
     for (int32_t p = 0; p <= partition_count; p++)
-        starts[p] = total += starts[p]; /* where each ends; filling moves it to where it begins */
+        starts[p] = total += starts[p]; /* the end of each range; filling moves it to the start */
     replicas->starts = starts;
     replicas->partition_count = partition_count;
     replicas->brokers = calloc((size_t)total + 1, sizeof *replicas->brokers);

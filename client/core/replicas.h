@@ -1,4 +1,4 @@
-/* Which brokers have a topic's partitions, as the last metadata answer told.
+/* The replicas of a topic's partitions, from the last Metadata response.
  *
  * Thread: the reactor's. */
 #ifndef PENSTOCK_CLIENT_CORE_REPLICAS_H
@@ -7,16 +7,16 @@
 #include "msg/metadata.h"
 
 struct replicas {
-    int32_t *brokers;        /* partition by partition */
-    uint32_t *starts;        /* in it, one more than there are partitions; NULL: not told */
-    int32_t partition_count; /* when it was told */
+    int32_t *brokers;        /* broker ids of all partitions, concatenated */
+    uint32_t *starts;        /* partition_count + 1 indexes into `brokers`; NULL if unknown */
+    int32_t partition_count; /* at the time of the response */
 };
 
-/* Replaces what was known; without memory that is nothing. */
+/* Replaces the replicas.  If memory runs out, they become unknown. */
 void replicas_read(struct replicas *replicas, const struct metadata_response_topic *from,
                    int32_t partition_count);
 void replicas_free(struct replicas *replicas);
-/* *ret_count 0: not told. */
+/* *ret_count is 0 if the replicas are unknown. */
 const int32_t *replicas_of(const struct replicas *replicas, int32_t partition, uint32_t *ret_count);
 
 #endif

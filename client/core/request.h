@@ -1,7 +1,8 @@
-/* A request of the reactor's own, with its answer decoded: for whatever asks brokers in the background.
+/* An asynchronous request from the reactor, with a decoded response.
  *
- * Thread: the reactor's.  Embed it first in a struct that holds what the question needs; that memory is
- * freed by `free_request` when the channel has finished, perhaps after its owner was freed. */
+ * Thread: the reactor's.  Embed it as the first member of a struct that holds the request's data.
+ * `free_request` frees that struct when the channel has finished with it, which may be after its owner was
+ * freed. */
 #ifndef PENSTOCK_CLIENT_CORE_REQUEST_H
 #define PENSTOCK_CLIENT_CORE_REQUEST_H
 
@@ -10,7 +11,7 @@
 
 struct request {
     struct exchange exchange;
-    struct list link; /* the owner's list of what is under way; not in it once answered or withdrawn */
+    struct list link; /* in the owner's list until the request completes or is cancelled */
     struct channel *channel;
     int16_t api_key;
     int16_t version_min;
@@ -18,18 +19,19 @@ struct request {
     const struct message_schema *schema;
     const struct message_schema *response_schema;
 
-    /* Sets the fields this version has; `message` is a struct of schema at its defaults, memory comes from
-     * the arena.  False: out of memory. */
+    /* Sets the fields that this version has.  `message` is a struct of `schema` with default values.
+     * Allocates from the arena, and returns false if memory runs out. */
     bool (*fill)(struct request *request, int16_t version, struct arena *arena, void *message);
-    /* code 0: `response` is a struct of response_schema, good during the call.  Else text says why. */
+    /* If `code` is 0, `response` is a struct of response_schema that is valid during the call.  Otherwise
+     * `text` describes the error. */
     void (*answered)(struct request *request, pst_err_t code, const char *text, const void *response);
     void (*free_request)(struct request *request);
 };
 
-/* Takes the request.  channel NULL: it is answered at once, with PST_ERR_NO_MEMORY. */
+/* Takes ownership of the request.  If `channel` is NULL, the request fails at once with PST_ERR_NO_MEMORY. */
 void request_send(struct pst_client *client, struct request *request, struct channel *channel,
                   struct list *under_way, int64_t timeout_ms);
-/* Cancels all: the answers are dropped. */
+/* Cancels one request or all of them.  Their responses are discarded. */
 void request_withdraw(struct request *request);
 void request_withdraw_all(struct list *under_way);
 

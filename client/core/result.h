@@ -1,10 +1,12 @@
-/* What administration calls give back: one arena per result, found again from the pointer the user holds. */
+/* Results of admin calls.  Each result has its own arena, which pst_result_free finds from the result's
+ * address. */
 #ifndef PENSTOCK_CLIENT_CORE_RESULT_H
 #define PENSTOCK_CLIENT_CORE_RESULT_H
 
 #include "common/arena.h"
 
-/* A zeroed struct of size_bytes in an arena of its own (*ret_arena, for its parts).  NULL: out of memory. */
+/* Returns a zeroed struct of size_bytes in a new arena, or NULL if memory runs out.  Allocate the result's
+ * parts from *ret_arena. */
 void *result_new(size_t size_bytes, struct arena **ret_arena);
 
 #endif

@@ -44,9 +44,9 @@ pst_err_t security_pick(const struct pst_config *config, const enum option_id *i
     return PST_ERR_NONE;
 }
 
-/* ---- encryption ---- */
+/* ---- TLS ---- */
 
-/* The text of a setting that is PEM, or names a file of it.  Wipe and free it. */
+/* Gets the PEM text of a setting that holds it or names a file.  The caller wipes and frees the text. */
 static pst_err_t read_pem(const struct pst_config *config, enum option_id id, char **ret,
                           struct pst_error *error)
 {
@@ -71,7 +71,7 @@ static void wipe(char *text)
     free(text);
 }
 
-/* tls.h tells what is wrong with a store by Java's names of the settings; here are those that were set. */
+/* The errors of tls.h use Java's setting names.  This replaces them with the names that the user set. */
 static void name_settings(struct str reason, const char *java_name, enum option_id id, enum option_id other,
                           struct pst_error *error)
 {
@@ -101,7 +101,7 @@ static pst_err_t pick_trust(const struct pst_config *config, struct tls_picks *p
     const char *value = setting_text(config, picks->trust);
 
     if (picks->trust == OPTION_CA_LOCATION && strcmp(value, "probe") == 0)
-        return code; /* the system's, as without it */
+        return code; /* use the system's CAs, as if it were unset */
     store->type = config->text[OPTION_TRUSTSTORE_TYPE];
     store->password = config->text[OPTION_TRUSTSTORE_PASSWORD];
     if (picks->trust == OPTION_CA_LOCATION || picks->trust == OPTION_TRUSTSTORE_LOCATION)
@@ -189,7 +189,7 @@ static pst_err_t open_tls(const struct pst_config *config, struct tls_context **
     return code;
 }
 
-/* ---- login ---- */
+/* ---- SASL ---- */
 
 struct user {
     const char *name;
@@ -215,7 +215,7 @@ pst_err_t security_read_jaas(const struct pst_config *config, struct arena *aren
     return status == PST_OK ? PST_ERR_NONE : PST_ERR_INVALID_CONFIG;
 }
 
-/* User and password as Java's clients have them. */
+/* Reads the user name and password from sasl.jaas.config, as Java clients do. */
 static pst_err_t read_java_user(const struct pst_config *config, struct arena *arena, struct user *ret,
                                 struct pst_error *error)
 {
@@ -302,14 +302,15 @@ static pst_err_t open_account(const struct pst_config *config, struct account **
     return code;
 }
 
-/* ---- which of them ---- */
+/* ---- security.protocol ---- */
 
 static bool has_prefix(const char *key, const char *prefix)
 {
     return strncmp(key, prefix, strlen(prefix)) == 0;
 }
 
-/* Somebody who gives a password or a certificate does not mean Kafka's default, which uses neither. */
+/* A user who sets a password or a certificate does not want Kafka's default, PLAINTEXT, which uses
+ * neither. */
 static pst_err_t check_protocol_given(const struct pst_config *config, struct pst_error *error)
 {
     if (config->given[OPTION_SECURITY_PROTOCOL])
@@ -333,7 +334,7 @@ static pst_err_t check_protocol_given(const struct pst_config *config, struct ps
     return PST_ERR_NONE;
 }
 
-/* SSL://host:9093 says how to speak with it.  Other words name listeners. */
+/* A prefix such as SSL:// must match security.protocol.  Other prefixes are listener names. */
 static pst_err_t check_address_protocols(const struct pst_config *config, struct pst_error *error)
 {
     static const char *const protocols[] = {"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"};
@@ -358,7 +359,7 @@ pst_err_t security_open(const struct pst_config *config, struct link_settings *l
 
     if (code == PST_ERR_NONE)
         code = check_protocol_given(config, error);
-    /* for programs that end without freeing their client: its threads may be inside OpenSSL */
+    /* A program may exit without freeing its client, while the client's threads are inside OpenSSL. */
     if (code == PST_ERR_NONE && (is_encrypted(config) || logs_in(config)))
         OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
     if (code == PST_ERR_NONE && is_encrypted(config))

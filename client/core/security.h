@@ -1,4 +1,4 @@
-/* From the settings security.protocol, ssl.* and sasl.* to what connections need. */
+/* Builds the TLS context and the SASL credentials from security.protocol, ssl.* and sasl.*. */
 #ifndef PENSTOCK_CLIENT_CORE_SECURITY_H
 #define PENSTOCK_CLIENT_CORE_SECURITY_H
 
@@ -6,22 +6,23 @@
 #include "common/auth/jaas.h"
 #include "protocol/link/channel.h"
 
-/* Sets link->tls and link->account, for the caller to drop with security_close.  Reads files, so it blocks.
- * PST_ERR_INVALID_CONFIG: a setting is missing, wrong or contradicts another; PST_ERR_NO_MEMORY. */
+/* Sets the TLS context and the credentials in `link`; the caller releases them with security_close.
+ * Blocks, because it reads files.  Returns PST_ERR_INVALID_CONFIG if a setting is missing, invalid or
+ * conflicts with another, or PST_ERR_NO_MEMORY. */
 pst_err_t security_open(const struct pst_config *config, struct link_settings *link, struct pst_error *error);
 void security_close(struct link_settings *link);
 
-/* ---- the parts ---- */
+/* ---- shared with security_oauth.c ---- */
 
 #define OPTION_NONE OPTION_COUNT
 
-/* Of several settings for one thing, the one that is set; else OPTION_NONE.  Two are one too many. */
+/* Finds which of several alternative settings is set, or OPTION_NONE.  Fails if more than one is set. */
 pst_err_t security_pick(const struct pst_config *config, const enum option_id *ids, size_t count,
                         enum option_id *ret, struct pst_error *error);
-/* `module` of sasl.jaas.config, in the arena; no class: not set. */
+/* Parses sasl.jaas.config into the arena.  The module has no class name if the setting is empty. */
 pst_err_t security_read_jaas(const struct pst_config *config, struct arena *arena, struct jaas_module *ret,
                              struct pst_error *error);
-/* For OAUTHBEARER: sets tokens and extensions, the latter in the arena. */
+/* Sets the token source and the extensions for OAUTHBEARER.  The extensions are allocated in the arena. */
 pst_err_t security_find_tokens(const struct pst_config *config, struct arena *arena,
                                struct account_settings *ret, struct pst_error *error);
 

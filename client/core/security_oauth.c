@@ -1,4 +1,4 @@
-/* OAUTHBEARER: which settings say where tokens come from. */
+/* Selects the source of OAUTHBEARER tokens from the settings. */
 #include "client/core/security.h"
 #include "client/oauth/token_endpoint.h"
 #include "client/oauth/tokens.h"
@@ -8,9 +8,9 @@
 #define REASON_BYTES_MAX     1000u
 #define EXTENSIONS_BYTES_MAX 4096u
 
-/* ---- extensions: NAME=VALUE beside the token ---- */
+/* ---- extensions: NAME=VALUE pairs sent with the token ---- */
 
-/* As Kafka's servers take them. */
+/* Applies the same rules as Kafka's brokers. */
 static bool is_bearer_extension(struct str name, struct str value)
 {
     for (size_t i = 0; i < name.length; i++)
@@ -108,7 +108,7 @@ static pst_err_t open_https(const struct pst_config *config, struct tls_context 
     return code;
 }
 
-/* The setting, else what Java's clients once had in its place. */
+/* Returns the setting, or else the JAAS option that older Java clients use instead. */
 static const char *setting_or_option(const struct pst_config *config, enum option_id id,
                                      const struct jaas_module *module, const char *option,
                                      struct arena *arena)
@@ -149,7 +149,7 @@ static pst_err_t use_endpoint(const struct pst_config *config, const struct jaas
     return status == PST_OK ? PST_ERR_NONE : error_set_code(error, PST_ERR_NO_MEMORY);
 }
 
-/* ---- which source ---- */
+/* ---- choosing the source ---- */
 
 static pst_err_t use_unsecured(const struct jaas_module *module, struct token_source **ret,
                                struct pst_error *error)

@@ -18,11 +18,11 @@ struct endpoint {
     struct buf headers;
     struct buf body;
     int64_t timeout_ms;
-    struct buf token; /* the last one */
+    struct buf token; /* the cached token */
     int64_t good_until_us;
 };
 
-/* ---- what we send ---- */
+/* ---- the request ---- */
 
 static void append_credentials(struct buf *out, struct str bytes)
 {
@@ -66,9 +66,9 @@ static enum pst_status write_request(struct endpoint *endpoint,
     return endpoint->headers.status == PST_OK ? endpoint->body.status : endpoint->headers.status;
 }
 
-/* ---- what we hear ---- */
+/* ---- the response ---- */
 
-/* Any value; providers add what they like. */
+/* Skips any JSON value, because providers add fields of their own. */
 static bool skip_token_member(struct json_reader *reader, unsigned depth)
 {
     struct str name;
@@ -87,7 +87,7 @@ static bool skip_token_member(struct json_reader *reader, unsigned depth)
     return reader->problem == NULL;
 }
 
-/* Some providers write numbers as texts. */
+/* Some providers send numbers as strings. */
 static bool read_seconds(struct json_reader *reader, int64_t *ret)
 {
     struct json_reader before = *reader;
@@ -129,7 +129,7 @@ bool token_answer_read(char *text, size_t length, struct token_answer *ret)
     return json_end(&reader);
 }
 
-/* ---- */
+/* ---- the token source ---- */
 
 static void keep_token(struct endpoint *endpoint, const struct token_answer *answer)
 {

@@ -13,11 +13,11 @@
 #define UNSECURED_SECONDS     3600
 #define UNSECURED_SECONDS_MAX (100ll * 365 * 86400)
 
-/* ---- a text, or a file of it ---- */
+/* ---- a fixed token, or a token file ---- */
 
 struct stored_token {
     struct token_source source;
-    char *text; /* or the file's path */
+    char *text; /* the token, or the file's path */
 };
 
 static void stored_token_free(struct token_source *source)
@@ -95,7 +95,7 @@ struct token_source *token_file(const char *path)
     return store_token(path, read_token_file);
 }
 
-/* ---- unsecured JSON web tokens: {"alg":"none"} . claims . nothing ---- */
+/* ---- unsecured JSON Web Tokens: {"alg":"none"} . claims . empty signature ---- */
 
 struct unsecured {
     struct token_source source;
@@ -103,7 +103,7 @@ struct unsecured {
     int64_t seconds;
 };
 
-/* Base64 for URLs, without padding. */
+/* Appends base64url without padding. */
 static void append_url_base64(struct buf *out, struct str bytes)
 {
     for (size_t at = 0; at < bytes.length; at += 3) {
@@ -148,7 +148,7 @@ static void unsecured_free(struct token_source *source)
     free(unsecured);
 }
 
-/* "|a|b": the first character separates the items. */
+/* In a list such as "|a|b", the first character is the separator. */
 static void append_list(struct buf *out, struct str value)
 {
     const char *end = value.at + value.length;
@@ -166,7 +166,8 @@ static void append_list(struct buf *out, struct str value)
     buf_append_text(out, comma == '[' ? "[]" : "]");
 }
 
-/* The part of an option's name after `prefix`; null: it does not begin so, or has nothing more. */
+/* Returns the rest of an option's name after `prefix`, or null if the prefix differs or nothing follows
+ * it. */
 static struct str name_after(struct str name, const char *prefix)
 {
     size_t length = strlen(prefix);
@@ -189,7 +190,7 @@ static bool add_claim(struct unsecured *unsecured, const struct jaas_option *opt
                (str_parse_i64(option->value, &unsecured->seconds) && unsecured->seconds > 0 &&
                 unsecured->seconds <= UNSECURED_SECONDS_MAX);
     if (str_equal_text(claim, "iat") || str_equal_text(claim, "exp"))
-        return false; /* the time says them */
+        return false; /* these claims come from the clock */
     buf_put_u8(&unsecured->claims, ',');
     json_append_text(&unsecured->claims, claim);
     buf_put_u8(&unsecured->claims, ':');

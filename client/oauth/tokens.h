@@ -1,19 +1,19 @@
-/* Where the tokens of OAUTHBEARER come from: the settings themselves, a file, or the identity provider
- * (token_endpoint.h).  See struct token_source. */
+/* Sources of OAUTHBEARER tokens: a setting, a file, or unsigned test tokens.  token_endpoint.h adds
+ * identity providers.  See struct token_source. */
 #ifndef PENSTOCK_CLIENT_OAUTH_TOKENS_H
 #define PENSTOCK_CLIENT_OAUTH_TOKENS_H
 
 #include "common/auth/jaas.h"
 #include "protocol/link/sasl.h"
 
-/* NULL, of all of these: out of memory. */
+/* token_fixed and token_file return NULL if memory runs out. */
 
-/* Always this one. */
+/* Always supplies the same token. */
 struct token_source *token_fixed(const char *token);
-/* What the file holds at each login, so that another program can renew it. */
+/* Reads the file at each authentication, so that another program can replace the token. */
 struct token_source *token_file(const char *path);
-/* Made here and not signed, as Java's clients do it for tests: the module's options unsecuredLogin... say
- * what it claims.  PST_INVALID: `reason` names the option. */
+/* Creates unsigned tokens for tests, as Java clients do.  The module's unsecuredLogin... options give the
+ * claims.  Returns PST_INVALID for an invalid option, which `reason` names. */
 MUST_CHECK enum pst_status token_unsecured(const struct jaas_module *module, struct token_source **ret,
                                            struct buf *reason);
 

@@ -55,7 +55,7 @@ static void take_identity(struct lane *lane, const struct identity *identity)
     lane->next_sequence = 0;
 }
 
-/* Everything that has a number gets one of the new epoch, in order. */
+/* Renumbers all numbered batches in the new epoch, in order. */
 static void number_again(struct lane *lane, const struct identity *identity)
 {
     take_identity(lane, identity);
@@ -130,8 +130,8 @@ void lane_sent(struct lane *lane, struct batch *batch)
     lane->flight_count++;
 }
 
-/* A batch before this one is still to be answered or sent: then this one's number is not the broker's next.
- */
+/* Returns true if an earlier batch is in flight or waits for a retry.  The broker then does not expect
+ * this batch's sequence number yet. */
 static bool has_earlier(const struct lane *lane, const struct batch *batch)
 {
     const struct batch *flying = first_of(&lane->flight);
@@ -143,7 +143,7 @@ static bool has_earlier(const struct lane *lane, const struct batch *batch)
 
 static void ask_restart(struct lane *lane, struct batch *batch, bool new_id)
 {
-    /* an answer to a number of the past says nothing about today's */
+    /* A response for an earlier epoch says nothing about the current one. */
     if (!same_identity(&batch->identity, &lane->identity))
         return;
     lane->restart = true;

@@ -1,34 +1,35 @@
-/* Which partition a record goes to.  Pure functions; any thread. */
+/* Chooses a record's partition.  The functions are pure and thread-safe. */
 #ifndef PENSTOCK_CLIENT_PRODUCER_PARTITIONER_H
 #define PENSTOCK_CLIENT_PRODUCER_PARTITIONER_H
 
 #include "common/str.h"
 
-/* In the order of options.def. */
+/* In the order of the choices in options.def. */
 enum partitioner {
-    PARTITIONER_MURMUR2,           /* keys: as Java; no key: a partition for a batch's worth of bytes */
-    PARTITIONER_MURMUR2_RANDOM,    /* keys: as Java; no key: any */
-    PARTITIONER_CONSISTENT,        /* CRC-32; no key: like the empty key */
-    PARTITIONER_CONSISTENT_RANDOM, /* CRC-32; no key or an empty one: any */
+    PARTITIONER_MURMUR2,           /* hashes keys as Java does; without a key, sticky for batch.size bytes */
+    PARTITIONER_MURMUR2_RANDOM,    /* hashes keys as Java does; without a key, random */
+    PARTITIONER_CONSISTENT,        /* CRC-32; a null key counts as an empty key */
+    PARTITIONER_CONSISTENT_RANDOM, /* CRC-32; random for a null or empty key */
     PARTITIONER_RANDOM,
 };
 
-/* Where a record may go when its key does not decide: to partitions that have a leader. */
+/* The partitions for records whose key does not decide: the ones that have a leader. */
 struct choices {
-    int32_t *partitions; /* ascending; NULL: 0 to count - 1 */
-    int32_t count;       /* above 0 */
+    int32_t *partitions; /* ascending; NULL means 0 to count - 1 */
+    int32_t count;       /* at least 1 */
 };
 
 #define PARTITION_ANY    (-1) /* see partitioner_any */
 #define PARTITION_STICKY (-2) /* see partitioner_next_sticky */
 
-/* What the key says for a topic of `count` partitions: 0 to count - 1, or that it does not decide. */
+/* Returns the key's partition from 0 to count - 1, or PARTITION_ANY or PARTITION_STICKY if the key does
+ * not decide. */
 int32_t partitioner_choose(enum partitioner kind, struct str key, int32_t count);
 
 bool partitioner_offers(const struct choices *choices, int32_t partition);
-/* random: 64 fresh random bits. */
+/* `random` is 64 fresh random bits. */
 int32_t partitioner_any(const struct choices *choices, uint64_t random);
-/* The next partition to stick to: any but `current` (-1: none yet) when there is another one. */
+/* Returns the next sticky partition, which differs from `current` (-1 at first) if there is a choice. */
 int32_t partitioner_next_sticky(const struct choices *choices, int32_t current, uint64_t random);
 
 #endif

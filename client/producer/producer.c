@@ -1,4 +1,5 @@
-/* The side of the producer that takes records: partitions, batches, room, waiting. */
+/* The application's side of the producer: accepts records, partitions and batches them, and waits for
+ * buffer space. */
 #include "client/producer/producer.h"
 
 #include "client/core/call.h"
@@ -10,16 +11,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define RECORD_OVERHEAD_BYTES 32u /* varints of a record, at most, without its headers' */
+#define RECORD_OVERHEAD_BYTES 32u /* upper bound for a record's varints, without its headers */
 #define HEADER_OVERHEAD_BYTES 10u
 #define RECORD_HEADERS_MAX    100000u
 #define HEADERS_ON_STACK      16u
-#define ABORT_MS              5000         /* of a free with a transaction open */
-#define NUMBER_STEP           (1ull << 32) /* room for the parts a batch may be split into */
+#define ABORT_MS              5000         /* for aborting an open transaction in pst_producer_free */
+#define NUMBER_STEP           (1ull << 32) /* leaves numbers for the parts of a split batch */
 
 /* ---- batches ---- */
 
-/* Room for the tag of the record about to be added. */
+/* Makes space for the tag of the next record. */
 static bool reserve_tag(struct batch *batch)
 {
     int32_t capacity = batch->tag_capacity == 0 ? 64 : batch->tag_capacity * 2;
@@ -61,7 +62,8 @@ bool producer_wait_progress(struct pst_producer *producer, int64_t deadline_us)
 
 /* ---- topics and partitions ---- */
 
-/* With both locks.  Without memory a record may go anywhere. */
+/* The caller holds the producer's and the cluster's locks.  If memory runs out, all partitions are
+ * eligible. */
 static void refresh_choices(struct outlet *outlet)
 {
     const struct leader *leaders = outlet->topic->leaders;
@@ -83,7 +85,7 @@ static void refresh_choices(struct outlet *outlet)
         outlet->sticky = -1;
 }
 
-/* With the lock: what metadata says now. */
+/* The caller holds the lock.  Copies the topic's current metadata. */
 static void refresh_outlet(struct pst_producer *producer, struct outlet *outlet)
 {
     struct cluster *cluster = &producer->client->cluster;
@@ -118,7 +120,7 @@ static void producer_refused(struct cluster_listener *listener, pst_err_t code, 
     (void)code;
     (void)text;
     pthread_mutex_lock(&producer->lock);
-    pthread_cond_broadcast(&producer->progress); /* whoever waits for metadata asks the cluster */
+    pthread_cond_broadcast(&producer->progress); /* threads that wait for metadata then see the error */
     pthread_mutex_unlock(&producer->lock);
 }
 
@@ -157,7 +159,7 @@ static struct outlet *find_outlet(struct pst_producer *producer, const char *nam
     return outlet;
 }
 
-/* With the lock: waits until the number of partitions is known. */
+/* The caller holds the lock.  Waits until the partition count is known. */
 static pst_err_t await_partitions(struct pst_producer *producer, struct outlet *outlet, int64_t deadline_us,
                                   struct pst_error *error)
 {
@@ -165,7 +167,7 @@ static pst_err_t await_partitions(struct pst_producer *producer, struct outlet *
     char trouble[PST_ERROR_TEXT_BYTES];
     pst_err_t code;
 
-    if (outlet->partition_count == 0) /* it may have been deleted: a new record wants it again */
+    if (outlet->partition_count == 0) /* if it was deleted, a new record may auto-create it again */
         cluster_topic(cluster, outlet->name, true);
     while (outlet->partition_count == 0) {
         if (producer->fatal != PST_ERR_NONE)
@@ -239,8 +241,8 @@ static int32_t choose_partition(struct pst_producer *producer, struct outlet *ou
     return outlet->sticky;
 }
 
-/* With the lock.  The topic may have grown since we were told: two more answers decide, because the first may
- * have been under way before it grew. */
+/* The caller holds the lock.  The topic may have gained partitions since the last refresh.  Waits for two
+ * Metadata responses, because the first may have been in flight before the change. */
 static pst_err_t await_growth(struct pst_producer *producer, struct outlet *outlet, int32_t partition,
                               int64_t deadline_us, struct pst_error *error)
 {
@@ -258,7 +260,7 @@ static pst_err_t await_growth(struct pst_producer *producer, struct outlet *outl
                      partition);
 }
 
-/* ---- taking a record ---- */
+/* ---- accepting a record ---- */
 
 static pst_err_t check_record(const struct pst_producer *producer, const struct pst_record *record,
                               size_t *ret_bytes, struct pst_error *error)
@@ -295,7 +297,7 @@ static pst_err_t check_record(const struct pst_producer *producer, const struct 
     return PST_ERR_NONE;
 }
 
-/* With the lock. */
+/* The caller holds the lock. */
 static pst_err_t await_room(struct pst_producer *producer, size_t bytes, int64_t deadline_us,
                             struct pst_error *error)
 {
@@ -307,7 +309,7 @@ static pst_err_t await_room(struct pst_producer *producer, size_t bytes, int64_t
         if (producer->fatal != PST_ERR_NONE)
             return error_set_code(error, producer->fatal);
         producer->room_waiters++;
-        producer_wake(producer); /* lingering is no use now */
+        producer_wake(producer); /* batches must not linger while the buffer is full */
         waited = producer_wait_progress(producer, deadline_us);
         producer->room_waiters--;
         if (!waited)
@@ -366,7 +368,7 @@ static struct batch *start_batch(struct pst_producer *producer, struct lane *lan
     return batch;
 }
 
-/* With the lock, room and partition at hand. */
+/* The caller holds the lock, and has chosen the partition and waited for buffer space. */
 static pst_err_t append_record(struct pst_producer *producer, struct lane *lane,
                                const struct pst_record *record, size_t bytes, void *tag,
                                struct batch_waiter *waiter, struct pst_error *error)
@@ -446,7 +448,7 @@ static pst_err_t take_record(struct pst_producer *producer, const struct pst_rec
         code = await_growth(producer, outlet, record->partition, deadline_us, error);
     if (code == PST_ERR_NONE && producer->fatal != PST_ERR_NONE)
         code = error_set_code(error, producer->fatal);
-    if (code == PST_ERR_NONE) /* last: nothing waits between this and the record's place in the transaction */
+    if (code == PST_ERR_NONE) /* last, so that no wait separates this check from the append */
         code = transaction_check(producer, error);
     if (code == PST_ERR_NONE) {
         partition =
@@ -543,7 +545,7 @@ void pst_producer_stats(struct pst_producer *producer, struct pst_producer_stats
     pthread_mutex_unlock(&producer->lock);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void on_producer_timer(struct timer *timer)
 {
@@ -623,7 +625,8 @@ void pst_producer_free(struct pst_producer *producer)
     if (transaction_is_known(producer))
         pst_transaction_abort(producer, ABORT_MS, NULL);
     reactor_run(&producer->client->reactor, producer_detach, producer);
-    /* a wake posted before the detach has been delivered before it; one more turn for one posted during it */
+    /* Wake-ups posted before the detach have been delivered.  This second turn delivers any posted during
+     * it. */
     reactor_run(&producer->client->reactor, producer_detach, producer);
     destroy(producer);
 }

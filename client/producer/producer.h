@@ -1,9 +1,9 @@
-/* The producer's insides, shared by the side that takes records (producer.c) and the side that sends them
- * (producer_send.c).
+/* The producer's internal state, shared by the code that accepts records (producer.c) and the code that
+ * sends them (producer_send.c).
  *
- * Threads: `lock` guards everything here except what is marked; application threads append under it, the
- * reactor drains under it and compresses and sends outside it.  A batch is touched by application threads
- * only while it is open; once closed it is the reactor's. */
+ * Threads: `lock` guards every field that is not marked otherwise.  Application threads append under the
+ * lock.  The reactor drains batches under the lock, and compresses and sends them outside it.  Application
+ * threads touch a batch only while it is open; a closed batch belongs to the reactor. */
 #ifndef PENSTOCK_CLIENT_PRODUCER_PRODUCER_H
 #define PENSTOCK_CLIENT_PRODUCER_PRODUCER_H
 
@@ -14,7 +14,7 @@
 
 #define SPARE_BUILDERS_MAX 64u
 
-/* A thread in pst_produce_wait, on its stack. */
+/* A thread that waits in pst_produce_wait.  Lives on that thread's stack. */
 struct batch_waiter {
     struct batch_waiter *next;
     int32_t index; /* of its record in the batch */
@@ -25,16 +25,16 @@ struct batch_waiter {
     int64_t offset;
 };
 
-struct outlet { /* a topic we produce to */
+struct outlet { /* the producer's state for one topic */
     char *name;
     struct topic *topic;
-    int32_t partition_count; /* copied from the topic when metadata changes; 0: not known */
-    struct choices choices;  /* partitions that have a leader; all of them when none has */
+    int32_t partition_count; /* copied from the metadata when it changes; 0 if unknown */
+    struct choices choices;  /* the partitions that have a leader, or all if none has one */
     pst_err_t error;
     unsigned answers;
-    struct outlet_lane **lanes; /* lane_count of them, NULL until used */
+    struct outlet_lane **lanes; /* lane_count entries, each NULL until it is used */
     int32_t lane_count;
-    int32_t sticky; /* one of the choices, -1: none yet */
+    int32_t sticky; /* one of the choices; -1 at first */
     size_t sticky_bytes;
 };
 
@@ -42,15 +42,15 @@ struct outlet_lane {
     struct lane lane;
     struct outlet *outlet;
     int32_t partition;
-    uint64_t joined; /* number of the transaction it belongs to */
+    uint64_t joined; /* number of the last transaction that the partition was added to */
 };
 
 /* The result of a batch. */
 struct batch_result {
     pst_err_t code;
     const char *text;
-    int64_t base_offset;    /* -1: not known */
-    int64_t append_time_ms; /* -1: the records' own times */
+    int64_t base_offset;    /* -1 if unknown */
+    int64_t append_time_ms; /* -1 if the records keep their own timestamps */
 };
 
 static inline struct outlet_lane *outlet_lane_of(struct lane *lane)
@@ -64,17 +64,17 @@ struct pst_producer {
     void *on_delivery_arg;
 
     pthread_mutex_t lock;
-    pthread_cond_t progress; /* CLOCK_MONOTONIC: room, metadata, a settled waiter, flush */
+    pthread_cond_t progress; /* CLOCK_MONOTONIC; signals buffer space, metadata and finished batches */
     struct hashmap *outlets;
     struct outlet *last_outlet;
-    struct list active; /* lanes with something queued */
-    struct list all;    /* every unfinished batch, by number */
+    struct list active; /* the batch queues that have waiting batches */
+    struct list all;    /* all unfinished batches, sorted by number */
     uint64_t next_number;
-    uint64_t flush_below; /* batches with smaller numbers do not linger */
+    uint64_t flush_below; /* batches with lower numbers ignore linger.ms */
     size_t buffered_bytes;
     unsigned room_waiters;
-    int64_t next_due_us; /* when the reactor looks next; INT64_MAX: not planned */
-    pst_err_t fatal;     /* the producer is over */
+    int64_t next_due_us; /* when the reactor runs next; INT64_MAX if that is not scheduled */
+    pst_err_t fatal;     /* the error that stopped the producer, or 0 */
     struct identity identity;
     struct transaction transaction;
     struct record_batch_builder *spares[SPARE_BUILDERS_MAX];
@@ -85,11 +85,11 @@ struct pst_producer {
     _Atomic bool wake_posted;
     struct mail wake;
 
-    /* the reactor's */
+    /* used only by the reactor */
     struct cluster_listener listener;
     struct timer timer;
     struct list sendings;
-    struct list questions; /* struct request: who we are, and about transactions */
+    struct list questions; /* InitProducerId and transaction requests in flight (struct request) */
     bool asking_identity;
     int64_t ask_identity_at_us;
     unsigned identity_failures;
@@ -103,34 +103,36 @@ static inline bool producer_is_transactional(const struct pst_producer *producer
     return producer->client->config->text[OPTION_TRANSACTIONAL_ID][0] != '\0';
 }
 
-/* Reactor's thread: sends what is ready, fails what is late, plans the next look. */
+/* Reactor's thread.  Sends ready batches, fails expired ones, and schedules the next run. */
 void producer_pump(struct pst_producer *producer);
-/* Reactor's thread: nothing is sent any more; everything left fails with PST_ERR_CLOSED. */
+/* Reactor's thread.  Stops sending, and fails all remaining records with PST_ERR_CLOSED. */
 void producer_detach(void *producer);
-/* Any thread, under the lock. */
+/* Any thread; the caller holds `lock`.  Makes the reactor pump the producer. */
 void producer_wake(struct pst_producer *producer);
-/* The same, and what is there does not linger; returns the number it ends below. */
+/* Like producer_wake, and the existing batches ignore linger.ms.  Returns a number above all of theirs. */
 uint64_t producer_hurry(struct pst_producer *producer);
-/* Under the lock: waits for progress; false when the deadline has passed or nobody may wait here. */
+/* The caller holds `lock`.  Waits for `progress`.  Returns false if the deadline has passed, or on the
+ * reactor's thread, which must not block. */
 bool producer_wait_progress(struct pst_producer *producer, int64_t deadline_us);
-/* Reactor's thread: no more records are taken, and what is not in flight fails. */
+/* Reactor's thread.  Stops accepting records, and fails the batches that are not in flight. */
 void producer_end(struct pst_producer *producer, pst_err_t code, const char *text);
-/* Reactor's thread: fails everything that is not in flight. */
+/* Reactor's thread.  Fails the batches that are not in flight. */
 void producer_fail_queued(struct pst_producer *producer, const struct batch_result *result);
-/* Reactor's thread: asks for a producer id, unless that is under way or too soon. */
+/* Reactor's thread.  Sends InitProducerId, unless one is in flight or the backoff has not passed. */
 void producer_ask_identity(struct pst_producer *producer);
 
 /* ---- producer_batch.c ---- */
 
-/* Under the lock.  NULL: out of memory. */
+/* The caller holds `lock`.  Returns NULL if memory runs out. */
 struct batch *producer_batch_new(struct pst_producer *producer, struct lane *lane);
 void producer_batch_free(struct pst_producer *producer, struct batch *batch);
-/* Under the lock.  Two halves take the place of a batch the broker finds too large.  False: out of memory. */
+/* The caller holds `lock`.  Replaces a batch that the broker found too large with two halves.  Returns
+ * false if memory runs out. */
 bool producer_batch_split(struct pst_producer *producer, struct batch *whole);
-/* Encodes it with its present numbers. */
+/* Encodes the batch with its current producer id, epoch and sequence number. */
 MUST_CHECK enum pst_status producer_batch_seal(struct batch *batch);
-/* Without the lock.  Reports the result of every record and frees the batch, which its lane must have
- * removed. */
+/* The caller must not hold `lock`.  Reports the result of every record and frees the batch, which must
+ * already be out of its queue. */
 void producer_batch_finish(struct pst_producer *producer, struct batch *batch,
                            const struct batch_result *result);
 

@@ -1,4 +1,4 @@
-/* The life of a batch: created, split, sealed for sending, its result reported. */
+/* A batch's lifecycle: creation, splitting, sealing and the delivery report. */
 #include "client/producer/producer.h"
 
 #include "common/crc32c.h"
@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Kafka's default: it means the fast compressor there, every other level LZ4 HC. */
+/* Kafka's default level, which selects the fast compressor.  Any other level selects LZ4 HC. */
 #define LZ4_FAST_LEVEL 9
 
 static void reset_builder(struct pst_producer *producer, struct record_batch_builder *builder)
@@ -67,7 +67,7 @@ void producer_batch_free(struct pst_producer *producer, struct batch *batch)
     free(batch);
 }
 
-/* ---- halves ---- */
+/* ---- splitting ---- */
 
 /* Rebuilds the records [from, to) of a batch as a batch of its own. */
 static struct batch *part_of(struct pst_producer *producer, struct batch *whole, int32_t from, int32_t to)
@@ -91,7 +91,7 @@ static struct batch *part_of(struct pst_producer *producer, struct batch *whole,
         complete = record.header_count == 0 || headers != NULL;
         for (int32_t k = 0; complete && k < record.header_count; k++)
             complete = record_header_next(&raw, &headers[k]);
-        /* a part is as large as it is: batch.size has been applied before */
+        /* batch.size does not limit a part: it was already applied to the whole batch */
         complete = complete && record_batch_builder_add(part->builder, record.timestamp_ms, record.key,
                                                         record.value, headers, record.header_count) == PST_OK;
         free(headers);
@@ -159,7 +159,7 @@ bool producer_batch_split(struct pst_producer *producer, struct batch *whole)
 
 /* ---- sending ---- */
 
-/* Header fields that change between attempts: the bytes of the records stay. */
+/* Updates the header fields that change between attempts.  The records stay as they are. */
 static void restamp(struct batch *batch)
 {
     struct record_batch_header *header = (struct record_batch_header *)(uintptr_t)batch->bytes.at;
@@ -188,7 +188,7 @@ enum pst_status producer_batch_seal(struct batch *batch)
     return record_batch_builder_finish(batch->builder, &batch->bytes);
 }
 
-/* ---- fates ---- */
+/* ---- results ---- */
 
 static struct batch_waiter *find_waiter(const struct batch *batch, int32_t index)
 {
@@ -228,7 +228,7 @@ static void settle_waiters(struct batch *batch, const struct batch_result *resul
         snprintf(waiter->text, sizeof waiter->text, "%s", result->text);
         waiter->partition = outlet_lane_of(batch->lane)->partition;
         waiter->offset = result->base_offset < 0 ? -1 : result->base_offset + waiter->index;
-        waiter->settled = true; /* its stack may go as soon as the lock is free */
+        waiter->settled = true; /* the waiter may vanish as soon as the lock is released */
     }
 }
 

@@ -1,4 +1,6 @@
-/* Who an idempotent producer is: the id and epoch its sequence numbers belong to.  The reactor's thread. */
+/* Gets an idempotent producer's id and epoch (InitProducerId), to which its sequence numbers belong.
+ *
+ * Thread: the reactor's. */
 #include "client/producer/producer.h"
 #include "protocol/error_codes.h"
 
@@ -20,7 +22,7 @@ static bool fill_identity(struct request *request, int16_t version, struct arena
     (void)version;
     (void)arena;
     it->transactional_id = str_null();
-    it->transaction_timeout_ms = INT32_MAX; /* as Java sends without transactions */
+    it->transaction_timeout_ms = INT32_MAX; /* what Java sends without transactions */
     return true;
 }
 
@@ -48,8 +50,8 @@ static void identity_answered(struct request *request, pst_err_t code, const cha
     producer->asking_identity = false;
     if (code == PST_ERR_NONE && answer->error_code != 0) {
         code = answer->error_code;
-        /* A producer ID takes WRITE on any one topic.  Without it, brokers name the older permission on the
-         * cluster. */
+        /* A producer id requires WRITE on any one topic.  Without that, brokers report the older cluster
+         * permission. */
         text = code == KAFKA_CLUSTER_AUTHORIZATION_FAILED
                    ? "this user lacks the WRITE permission on the topic"
                    : pst_err_text(code);
@@ -79,7 +81,7 @@ void producer_ask_identity(struct pst_producer *producer)
         return;
     question = calloc(1, sizeof *question);
     if (question == NULL) {
-        failed(producer, PST_ERR_TIMED_OUT, "out of memory"); /* again later */
+        failed(producer, PST_ERR_TIMED_OUT, "out of memory"); /* a retriable code */
         return;
     }
     question->producer = producer;

@@ -1,4 +1,4 @@
-/* The side of the producer that sends: the reactor's thread only. */
+/* The reactor's side of the producer: sends batches and handles the responses. */
 #include "client/producer/producer.h"
 
 #include "msg/produce.h"
@@ -9,14 +9,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define REQUEST_OVERHEAD_BYTES 512u /* of a produce request besides its batches, roughly */
+#define REQUEST_OVERHEAD_BYTES 512u /* rough size of a Produce request without its batches */
 #define BATCHES_PER_REQUEST    2000u
 #define ANSWER_ARENA_BYTES     (64u * 1024u * 1024u)
 
-/* A produce request on its way. */
+/* A Produce request in flight. */
 struct sending {
     struct exchange exchange;
-    struct list link; /* the producer's */
+    struct list link; /* in the producer's list */
     struct pst_producer *producer;
     struct node *node;
     struct channel *channel;
@@ -70,17 +70,17 @@ void producer_end(struct pst_producer *producer, pst_err_t code, const char *tex
     producer_fail_queued(producer, &result);
 }
 
-/* With the lock.  A lane needs to start again under another identity. */
+/* The caller holds the lock.  Handles a batch queue's request for a new epoch or producer id. */
 static void serve_wishes(struct pst_producer *producer, struct lane *lane)
 {
     if (!lane->wants_epoch)
         return;
-    if (producer_is_transactional(producer)) { /* it is the coordinator that gives epochs */
+    if (producer_is_transactional(producer)) { /* only the coordinator can bump the epoch */
         producer->transaction.has_lost = true;
         transaction_fail(producer, KAFKA_UNKNOWN_PRODUCER_ID, "the broker has lost count of the records");
     } else if (lane->identity.producer_id != producer->identity.producer_id ||
                lane->identity.epoch != producer->identity.epoch) {
-        /* another request has given us a new one already */
+        /* the producer already has a new id or epoch */
     } else if (lane->wants_new_id || producer->identity.epoch == INT16_MAX) {
         producer->identity = (struct identity){NO_PRODUCER_ID, -1};
     } else {
@@ -120,12 +120,12 @@ static bool fill_request(struct sending *sending, struct arena *arena, struct pr
     request->topic_data = arena_array(arena, count, sizeof *request->topic_data);
     if (owners == NULL || request->topic_data == NULL)
         return false;
-    for (size_t i = 0; i < count; i++) { /* batches of one topic are neighbours: see collect_batches */
+    for (size_t i = 0; i < count; i++) { /* topic_entry groups the batches by topic */
         struct outlet_lane *lane = outlet_lane_of(sending->batches[i]->lane);
         struct produce_request_topic_produce_data *entry;
         struct produce_request_partition_produce_data *data;
 
-        if (sending->batches[i]->abandoned) /* while the connection was made */
+        if (sending->batches[i]->abandoned) /* it expired while the channel was connecting */
             continue;
         entry = topic_entry(request, lane->outlet, version, owners);
         if (entry->partition_data == NULL)
@@ -173,13 +173,13 @@ static enum pst_status encode_produce(struct exchange *exchange, int16_t version
     return status;
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
-/* Whether there is time left is for `expire_batches` to say. */
+/* Does not check the delivery timeout, which expire_batches enforces. */
 static bool may_retry(const struct pst_producer *producer, const struct batch *batch, pst_err_t code)
 {
     if (producer_is_transactional(producer) && code == KAFKA_INVALID_PRODUCER_EPOCH)
-        return false; /* the transaction is over: a new epoch would not bring it back */
+        return false; /* the transaction is over, and a new epoch would not restore it */
     return producer->transaction.state != TRANSACTION_ABORTING &&
            (int64_t)batch->attempts <= client_option(producer->client, OPTION_RETRIES);
 }
@@ -256,7 +256,8 @@ static void all_answered(struct sending *sending, pst_err_t code, const char *te
     }
 }
 
-/* The request's batch for this answer: answers usually come in the order of the request. */
+/* Takes the request's batch for one partition of the response.  Responses usually have the request's
+ * order. */
 static struct batch *take_batch(struct sending *sending, size_t *hint, struct str name, const struct uuid *id,
                                 bool by_id, int32_t partition)
 {
@@ -316,7 +317,7 @@ static void produce_done(struct exchange *exchange, const struct answer *answer)
     if (sending->producer->closing)
         return; /* producer_detach fails the batches */
     if (answer->code != PST_ERR_NONE || exchange->one_way) {
-        /* a connection given up because of what the broker said on it is as good as one that broke */
+        /* A connection that was closed because of a malformed response counts as broken. */
         all_answered(sending, answer->code == PST_ERR_BAD_RESPONSE ? PST_ERR_TRANSPORT : answer->code,
                      answer->text);
         return;
@@ -359,7 +360,7 @@ static void produce_release(struct exchange *exchange)
         producer_pump(producer);
 }
 
-/* ---- what goes next ---- */
+/* ---- choosing what to send ---- */
 
 static bool ready(const struct pst_producer *producer, const struct lane *lane, const struct batch *batch,
                   int64_t now_us)
@@ -375,13 +376,13 @@ static void due(int64_t *next_us, int64_t at_us)
         *next_us = at_us;
 }
 
-/* What keeps batches from going, besides time. */
+/* What blocks batches, other than time. */
 struct obstacles {
-    bool unsought; /* leaders are missing that the cluster does not look for yet */
-    bool unjoined; /* partitions that are not in the transaction yet */
+    bool unsought; /* a leader is missing, and the metadata cache is not polling for it yet */
+    bool unjoined; /* a partition has not been added to the transaction yet */
 };
 
-/* With the lock.  The node this lane's next batch may go to now; NULL: nothing or nowhere yet. */
+/* The caller holds the lock.  Returns the leader to which the queue's next batch can be sent now, or NULL. */
 static struct node *candidate(struct pst_producer *producer, struct lane *lane, int64_t now_us,
                               int64_t *next_us, struct batch **ret_batch, struct obstacles *obstacles)
 {
@@ -418,8 +419,8 @@ static struct node *candidate(struct pst_producer *producer, struct lane *lane, 
     return node;
 }
 
-/* With the lock.  Gathers one request for one node: of every lane at most one batch, up to max.request.size.
- */
+/* The caller holds the lock.  Builds one request for one node, with at most one batch per partition, up to
+ * max.request.size. */
 static struct sending *collect_batches(struct pst_producer *producer, int64_t *next_us,
                                        struct obstacles *obstacles)
 {
@@ -459,7 +460,7 @@ static struct sending *collect_batches(struct pst_producer *producer, int64_t *n
         lane_sent(lane, batch);
         sending->batches[sending->count++] = batch;
         used += bytes;
-        list_remove(&lane->link); /* to the end: the others' turn is next */
+        list_remove(&lane->link); /* move to the end, so that other partitions go next */
         if (!list_is_empty(&lane->queue))
             list_push_back(&taken, &lane->link);
     }
@@ -480,7 +481,7 @@ static bool all_batches_have_ids(const struct sending *sending)
     return true;
 }
 
-/* Without the lock. */
+/* The caller must not hold the lock. */
 static void submit_batches(struct pst_producer *producer, struct sending *sending)
 {
     struct cluster *cluster = &producer->client->cluster;
@@ -520,7 +521,7 @@ static void submit_batches(struct pst_producer *producer, struct sending *sendin
     channel_submit(sending->channel, &sending->exchange);
 }
 
-/* With the lock.  INT64_MAX: nothing waits. */
+/* The caller holds the lock.  Returns INT64_MAX if there are no batches. */
 static int64_t oldest_expiry_us(const struct pst_producer *producer)
 {
     if (list_is_empty(&producer->all))
@@ -529,7 +530,7 @@ static int64_t oldest_expiry_us(const struct pst_producer *producer)
            client_option(producer->client, OPTION_DELIVERY_TIMEOUT) * 1000;
 }
 
-/* The oldest batch, taken out of its lane, if its time is over; NULL: it is not. */
+/* If the oldest batch has expired, removes it from its queue and returns it.  Otherwise returns NULL. */
 static struct batch *take_late(struct pst_producer *producer)
 {
     struct batch *batch = NULL;
@@ -546,7 +547,7 @@ static struct batch *take_late(struct pst_producer *producer)
     return batch;
 }
 
-/* What kept the batch from being delivered; "": nothing is known. */
+/* Returns why the batch could not be delivered, or "" if that is unknown. */
 static const char *obstacle_of(const struct pst_producer *producer, const struct batch *batch)
 {
     const struct topic *topic = outlet_lane_of(batch->lane)->outlet->topic;
@@ -558,7 +559,7 @@ static const char *obstacle_of(const struct pst_producer *producer, const struct
     return producer->client->cluster.trouble;
 }
 
-/* Fails the batches whose time is over, also those that a broker has not answered yet. */
+/* Fails expired batches, including the ones in flight. */
 static void expire_batches(struct pst_producer *producer)
 {
     struct batch *late;
@@ -631,7 +632,7 @@ void producer_pump(struct pst_producer *producer)
     producer->pumping = false;
 }
 
-/* ---- the end ---- */
+/* ---- closing ---- */
 
 static void abandon_sendings(struct pst_producer *producer)
 {

@@ -48,7 +48,7 @@ void transaction_fail(struct pst_producer *producer, pst_err_t code, const char 
     if (transaction->state != TRANSACTION_OPEN && transaction->state != TRANSACTION_FLUSHING)
         return;
     transaction->state = TRANSACTION_FAILED;
-    /* what may be tried again with a record is over for its transaction */
+    /* An error that is retriable for a record is final for its transaction. */
     transaction->failure = pst_err_is_retriable(code) ? KAFKA_TRANSACTION_ABORTABLE : code;
     snprintf(transaction->text, sizeof transaction->text, "%s", text);
     pthread_cond_broadcast(&producer->progress);
@@ -88,7 +88,7 @@ static pst_err_t tell_to_abort(const struct pst_producer *producer, struct pst_e
                      producer->transaction.text);
 }
 
-/* What a call finds when it is not its turn. */
+/* Returns the error for a call that the current state does not allow. */
 static pst_err_t refuse_txn_call(const struct pst_producer *producer, struct pst_error *error)
 {
     static const char *const texts[] = {
@@ -140,11 +140,11 @@ void transaction_init(struct pst_producer *producer)
                                                     .answered = txn_coordinator_answered};
 }
 
-/* ---- asking the coordinator, and waiting ---- */
+/* ---- blocking requests to the coordinator ---- */
 
 #define IN(state) (1u << (state))
 
-/* Moves from one of these states to another; *ret_before is the previous one. */
+/* Changes the state to `to` if it is in the set `from`.  *ret_before is the previous state. */
 static pst_err_t enter_txn_call(struct pst_producer *producer, unsigned from, enum transaction_state to,
                                 enum transaction_state *ret_before, struct pst_error *error)
 {
@@ -166,7 +166,7 @@ static pst_err_t enter_txn_call(struct pst_producer *producer, unsigned from, en
     return code;
 }
 
-/* A failure that came meanwhile stays. */
+/* Keeps a failure that occurred during the call. */
 static void leave_txn_call(struct pst_producer *producer, enum transaction_state to)
 {
     pthread_mutex_lock(&producer->lock);
@@ -188,7 +188,7 @@ static void end_producer(void *arg)
     producer_end(ending->producer, ending->code, ending->text);
 }
 
-/* The coordinator's answer about the producer itself; what is fatal ends it. */
+/* Handles a coordinator's error code.  A fatal error stops the producer. */
 static pst_err_t judge_producer(struct pst_producer *producer, pst_err_t code, const char *what,
                                 struct pst_error *error)
 {
@@ -229,8 +229,8 @@ static pst_err_t ask_txn_coordinator(struct pst_producer *producer, struct coord
     return code;
 }
 
-/* A new epoch, in which sequence numbers begin at 0; whoever had the id before is fenced, and what it had
- * open is aborted. */
+/* Gets a new epoch, in which sequence numbers start at 0.  This fences any earlier producer with the
+ * transactional.id and aborts its open transaction. */
 static pst_err_t renew_identity(struct pst_producer *producer, int64_t deadline_us, struct pst_error *error)
 {
     struct init_producer_id_request request;
@@ -248,7 +248,7 @@ static pst_err_t renew_identity(struct pst_producer *producer, int64_t deadline_
     request.transactional_id = str_of(transactional_id_of(producer));
     request.transaction_timeout_ms = (int32_t)client_option(producer->client, OPTION_TRANSACTION_TIMEOUT);
     if (producer->identity.producer_id != NO_PRODUCER_ID) {
-        call.call.version_min = 3; /* before, nobody could ask for it without being fenced by it */
+        call.call.version_min = 3; /* with older versions, a producer would fence itself */
         request.producer_id = producer->identity.producer_id;
         request.producer_epoch = producer->identity.epoch;
     }
@@ -301,7 +301,7 @@ static pst_err_t send_end_txn(struct pst_producer *producer, bool commit, int64_
     return code;
 }
 
-/* ---- the application's calls ---- */
+/* ---- the transaction API ---- */
 
 pst_err_t pst_transactions_init(struct pst_producer *producer, int64_t timeout_ms, struct pst_error *error)
 {
@@ -336,7 +336,7 @@ pst_err_t pst_transaction_begin(struct pst_producer *producer, struct pst_error 
     return code;
 }
 
-/* Waits until the result of every record is known.  PST_ERR_TIMED_OUT: some are not. */
+/* Waits until every record has a result, or returns PST_ERR_TIMED_OUT. */
 static pst_err_t flush_records(struct pst_producer *producer, int64_t deadline_us, struct pst_error *error)
 {
     pst_err_t code = PST_ERR_NONE;
@@ -364,7 +364,7 @@ pst_err_t pst_transaction_commit(struct pst_producer *producer, int64_t timeout_
     if (code != PST_ERR_NONE)
         return code;
     deadline_us = call_deadline_us(producer->client, timeout_ms);
-    code = flush_records(producer, deadline_us, error); /* of one that is tried again there is nothing left */
+    code = flush_records(producer, deadline_us, error); /* a retried commit has nothing to flush */
     if (code == PST_ERR_TIMED_OUT)
         leave_txn_call(producer, before);
     if (code != PST_ERR_NONE)
@@ -374,7 +374,7 @@ pst_err_t pst_transaction_commit(struct pst_producer *producer, int64_t timeout_
     if (code == PST_ERR_NONE) {
         leave_txn_call(producer, TRANSACTION_READY);
     } else if (!pst_err_is_retriable(code) &&
-               !error_is_refusal(code)) { /* else it may be committed: only another try will tell */
+               !error_is_refusal(code)) { /* otherwise it may be committed; only a retry can tell */
         leave_txn_call(producer, TRANSACTION_OPEN);
         pthread_mutex_lock(&producer->lock);
         transaction_fail(producer, code, transaction_error_text(producer, code));
@@ -447,7 +447,7 @@ static pst_err_t announce_group(struct pst_producer *producer, const char *group
     return code;
 }
 
-/* The first failure of any partition. */
+/* Returns the first error of any partition. */
 static pst_err_t error_of_offsets(const void *response, int16_t version)
 {
     const struct txn_offset_commit_response *answer = response;
@@ -490,7 +490,7 @@ static pst_err_t send_txn_offsets(struct pst_producer *producer, const struct ps
 {
     struct txn_offset_commit_request request;
     struct coordinator_call call = {.call = {.api_key = API_TXN_OFFSET_COMMIT,
-                                             .version_min = 3, /* before, a member could not say who it is */
+                                             .version_min = 3, /* older versions have no member id */
                                              .version_max = 4,
                                              .request_schema = &txn_offset_commit_request_schema,
                                              .request = &request,
@@ -522,7 +522,8 @@ static pst_err_t send_txn_offsets(struct pst_producer *producer, const struct ps
     return code;
 }
 
-/* The coordinator does not know one of them.  PST_ERR_NONE: it may only not have heard of it yet. */
+/* Called when the coordinator does not know one of the partitions.  Returns PST_ERR_NONE if its metadata
+ * may just be stale. */
 static pst_err_t check_missing(struct pst_producer *producer, const struct pst_commit *commits, size_t count,
                                struct pst_error *error)
 {
@@ -533,7 +534,7 @@ static pst_err_t check_missing(struct pst_producer *producer, const struct pst_c
     return PST_ERR_NONE;
 }
 
-/* Retries while the coordinator may only not have heard of a topic yet. */
+/* Retries while the coordinator's metadata may just be stale. */
 static pst_err_t deliver_offsets(struct pst_producer *producer, const struct pst_membership *group,
                                  const struct pst_commit *commits, size_t count, int64_t deadline_us,
                                  struct pst_error *error)
@@ -577,7 +578,7 @@ pst_err_t pst_transaction_send_offsets(struct pst_producer *producer, const stru
         return code;
     pthread_mutex_lock(&producer->lock);
     if (pst_err_is_retriable(code) || error_is_refusal(code))
-        producer->transaction.has_lost = true; /* it may be heard later: not in another transaction */
+        producer->transaction.has_lost = true; /* a late request must not join the next transaction */
     else
         transaction_fail(producer, code, why.text);
     pthread_mutex_unlock(&producer->lock);

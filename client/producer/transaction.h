@@ -1,13 +1,14 @@
-/* A producer's transaction: what the side that takes records, the one that sends them and the application's
- * calls know of it.
+/* The state of a producer's transaction, shared by the code that accepts records, the code that sends
+ * them, and the transaction API.
  *
- *   transaction.c       begin, commit, abort, offsets: the application's thread, which waits
- *   transaction_join.c  partitions join the transaction before their first batch goes out: the reactor
+ *   transaction.c       begin, commit, abort and offsets; blocking calls on an application thread
+ *   transaction_join.c  adds partitions to the transaction before their first batch; on the reactor
  *
- * Spoken is the protocol before KIP-890 (produce up to 11, EndTxn up to 4), which old and new brokers serve.
+ * The producer uses the protocol before KIP-890 (Produce up to version 11, EndTxn up to 4), which both old
+ * and new brokers support.
  *
- * Threads: `state` to `text` under the producer's lock; `coordinator_id` belongs to whoever ends
- * transactions, one thread at a time; the rest is the reactor's. */
+ * Threads: the producer's lock guards the fields from `state` to `text`.  `coordinator_id` belongs to the
+ * one thread that makes the transaction calls.  The other fields belong to the reactor. */
 #ifndef PENSTOCK_CLIENT_PRODUCER_TRANSACTION_H
 #define PENSTOCK_CLIENT_PRODUCER_TRANSACTION_H
 
@@ -17,47 +18,49 @@ struct pst_producer;
 
 enum transaction_state {
     TRANSACTIONS_NONE,    /* no transactional.id */
-    TRANSACTIONS_UNREADY, /* pst_transactions_init comes first */
-    TRANSACTION_READY,    /* to begin */
+    TRANSACTIONS_UNREADY, /* pst_transactions_init has not been called yet */
+    TRANSACTION_READY,    /* a transaction can begin */
     TRANSACTION_OPEN,
-    TRANSACTION_FLUSHING,   /* before it is committed */
-    TRANSACTION_COMMITTING, /* the coordinator may know */
+    TRANSACTION_FLUSHING,   /* before the commit */
+    TRANSACTION_COMMITTING, /* the coordinator may have received the commit */
     TRANSACTION_FAILED,     /* it can only be aborted */
     TRANSACTION_ABORTING,
 };
 
 struct transaction {
     enum transaction_state state;
-    uint64_t number;   /* of the open one; a lane that belongs to it carries it */
-    bool is_known;     /* the coordinator may have heard of it */
-    bool joining;      /* it is being asked to take partitions in */
-    bool has_lost;     /* sequence numbers were given to records that will not come: a new epoch is needed */
-    pst_err_t failure; /* TRANSACTION_FAILED: why */
+    uint64_t number;   /* of the open transaction; its partitions store this number */
+    bool is_known;     /* the coordinator may know about the transaction */
+    bool joining;      /* AddPartitionsToTxn is in flight */
+    bool has_lost;     /* numbered records were lost, or a request may arrive late: needs a new epoch */
+    pst_err_t failure; /* the cause of TRANSACTION_FAILED */
     char text[PST_ERROR_TEXT_BYTES];
 
-    int32_t coordinator_id; /* -1: to be found */
+    int32_t coordinator_id; /* -1 if unknown */
 
     struct coordinator coordinator;
     int64_t join_at_us;
 };
 
 void transaction_init(struct pst_producer *producer);
-/* With the lock.  Why no record can be produced now; PST_ERR_NONE: one can. */
+/* The caller holds the lock.  Returns why no record can be produced now, or PST_ERR_NONE. */
 pst_err_t transaction_check(const struct pst_producer *producer, struct pst_error *error);
-/* With the lock.  From now on the transaction can only be aborted.  Does nothing if none is open. */
+/* The caller holds the lock.  From now on the transaction can only be aborted.  Does nothing if none is
+ * open. */
 void transaction_fail(struct pst_producer *producer, pst_err_t code, const char *text);
-/* Any thread.  Whether the coordinator may know of an open transaction. */
+/* Any thread.  Returns true if the coordinator may know about an open transaction. */
 bool transaction_is_known(struct pst_producer *producer);
-/* Whether the producer can go on no more, for example because another one has its transactional.id. */
+/* Returns true if the error stops the producer, for example because another producer has fenced it. */
 bool transaction_error_is_fatal(pst_err_t code);
-/* A sentence for people, static: in transactions some of Kafka's codes say more than their own text does. */
+/* Returns a static message.  In a transaction, some Kafka codes mean more than their standard message
+ * says. */
 const char *transaction_error_text(const struct pst_producer *producer, pst_err_t code);
 
-/* Reactor's thread.  Asks the coordinator to take in the partitions that have something to send; returns when
- * to look again. */
+/* Reactor's thread.  Sends AddPartitionsToTxn for the partitions that have waiting batches.  Returns the
+ * time of the next check. */
 int64_t transaction_join(struct pst_producer *producer);
-/* Reactor's thread.  What waits in a transaction that can only be aborted fails now, with the reason, and not
- * when its time is over. */
+/* Reactor's thread.  If the transaction has failed, fails its waiting records now, with that cause,
+ * instead of letting them expire. */
 void transaction_drop_records(struct pst_producer *producer);
 
 #endif

@@ -6,13 +6,13 @@
 
 #include <stdlib.h>
 
-#define MARKERS_PAUSE_US 20000 /* while the last transaction's end is being written */
+#define MARKERS_PAUSE_US 20000 /* backoff while the previous transaction's markers are written */
 
 struct joining {
     struct request request;
     struct pst_producer *producer;
     uint64_t transaction;
-    struct outlet_lane **lanes; /* by topic */
+    struct outlet_lane **lanes; /* grouped by topic */
     size_t count;
 };
 
@@ -58,7 +58,7 @@ static bool fill_joining(struct request *request, int16_t version, struct arena 
     return true;
 }
 
-/* Of all partitions the worst error: an answer with any means that none was taken in. */
+/* Returns the most severe error of all partitions.  Any error means that no partition was added. */
 static pst_err_t error_of(const struct add_partitions_to_txn_response *answer)
 {
     pst_err_t worst = PST_ERR_NONE;
@@ -97,7 +97,7 @@ static void joining_answered(struct request *request, pst_err_t code, const char
         transaction->join_at_us = client_now_us(producer->client) + pause_us;
     pthread_mutex_lock(&producer->lock);
     transaction->joining = false;
-    transaction->has_lost |= response == NULL; /* it may be heard later, and must mean nothing then */
+    transaction->has_lost |= response == NULL; /* the request may arrive late and must have no effect then */
     pthread_cond_broadcast(&producer->progress);
     for (size_t i = 0; code == PST_ERR_NONE && i < joining->count; i++)
         joining->lanes[i]->joined = joining->transaction;
@@ -118,7 +118,7 @@ static int compare_lanes(const void *a, const void *b)
            ((uintptr_t)left->outlet < (uintptr_t)right->outlet);
 }
 
-/* With the lock.  NULL: nothing wants to join, or out of memory. */
+/* The caller holds the lock.  Returns NULL if there are no partitions to add, or if memory runs out. */
 static struct joining *collect_joining(struct pst_producer *producer)
 {
     struct joining *joining = calloc(1, sizeof *joining);
