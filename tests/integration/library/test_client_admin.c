@@ -1,4 +1,4 @@
-/* Administration with libpenstock against a real broker. */
+/* The admin functions of libpenstock against a real broker. */
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "tests/support/stage.h"
@@ -101,8 +101,8 @@ static const struct pst_config_value *find_value(const struct pst_resource_confi
     return NULL;
 }
 
-/* Apache Kafka's brokers learn of a change a moment after it was made: asks until the setting has its value.
- */
+/* Apache Kafka's brokers learn of a change a moment after it was made, so this polls until the setting has
+ * the value. */
 static const struct pst_config_value *describe_setting(struct pst_client *client, const char *topic,
                                                        const char *name, const char *value,
                                                        const struct pst_configs **ret)
@@ -242,7 +242,7 @@ static void a_partitions_producers_are_listed(void **state)
     const struct pst_producers *producers;
     struct pst_error error;
 
-    put_all(client, name.topic, 0, 0, 10, 20); /* idempotent: leaves a producer's state */
+    put_all(client, name.topic, 0, 0, 10, 20); /* an idempotent producer leaves producer state */
     MUST(pst_describe_producers(client, &name, 1, STAGE_WAIT_MS, &producers, &error));
     assert_int_equal(producers->count, 1);
     assert_int_equal(producers->partitions[0].code, 0);
@@ -267,7 +267,7 @@ static void the_cluster_tells_its_brokers_versions_and_directories(void **state)
     bool found = false;
 
     MUST(pst_list_reassignments(client, STAGE_WAIT_MS, &moved, &error));
-    assert_int_equal(moved->count, 0); /* tests/cluster/test_views.py has one */
+    assert_int_equal(moved->count, 0); /* tests/cluster/test_views.py covers a reassignment */
     pst_result_free(moved);
     MUST(pst_describe_cluster(client, STAGE_WAIT_MS, &cluster, &error));
     assert_int_equal(cluster->broker_count, 1);
@@ -338,7 +338,7 @@ static void a_broken_connection_is_tried_again_until_the_time_is_up(void **state
     proxy_aim(stage->proxy, 0);
     proxy_break_all(stage->proxy);
     MUST_FAIL(PST_ERR_TIMED_OUT, pst_watermarks(client, topic, 0, 300, &low, &high, &error));
-    assert_non_null(strstr(error.text, stage->bootstrap)); /* says who cannot be reached */
+    assert_non_null(strstr(error.text, stage->bootstrap)); /* names the unreachable address */
     pst_client_free(client);
 }
 

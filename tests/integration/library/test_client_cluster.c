@@ -1,5 +1,5 @@
-/* What libpenstock makes of a cluster's metadata: a proxy in front of the one broker tells of brokers, racks
- * and leaders there are none of. */
+/* How libpenstock handles cluster metadata.  A proxy in front of a single broker invents more brokers,
+ * racks and leaders. */
 #include "msg/fetch.h"
 #include "msg/list_offsets.h"
 #include "msg/metadata.h"
@@ -24,9 +24,9 @@ static int open_stage(void **state)
     return stage_open(state, settings);
 }
 
-/* ---- frames that say something else ---- */
+/* ---- rewriting frames ---- */
 
-/* Decodes the request or answer, lets `change` have its way, encodes it again. */
+/* Decodes the request or response, applies `change`, and encodes it again. */
 static void rewrite(struct proxy_frame *frame, const struct message_schema *schema, void *message,
                     void (*change)(void *message, struct arena *arena, void *arg), void *arg)
 {
@@ -57,7 +57,7 @@ static void rewrite(struct proxy_frame *frame, const struct message_schema *sche
 
 #define OTHER_BROKER 1000
 
-/* A second broker in another rack, which has every second partition. */
+/* Adds a broker in another rack, which has every second partition. */
 static void add_broker(void *message, struct arena *arena, void *arg)
 {
     struct metadata_response *answer = message;
@@ -86,7 +86,7 @@ static enum proxy_verdict tell_of_racks(struct proxy_frame *frame, void *arg)
     return PROXY_PASS;
 }
 
-/* Whether the consumer has `wanted` of the partitions and all of them are even, or all odd. */
+/* Returns true if the consumer has `wanted` partitions, and they are all even or all odd. */
 static bool has_side(struct pst_consumer *consumer, size_t wanted, int32_t side)
 {
     const struct pst_partitions *assigned;
@@ -103,7 +103,7 @@ static bool has_side(struct pst_consumer *consumer, size_t wanted, int32_t side)
     return has;
 }
 
-/* Both have to poll for either to get anywhere. */
+/* Both consumers have to poll for the rebalance to progress. */
 static bool are_at_home(struct pst_consumer *const consumers[2])
 {
     bool west = has_side(consumers[0], 4, 1);
@@ -146,7 +146,7 @@ static void members_are_given_what_is_in_their_rack(void **state)
 
 /* ---- partitions without a leader ---- */
 
-/* Only odd partitions have one. */
+/* Only odd partitions keep their leader. */
 static void take_leaders(void *message, struct arena *arena, void *arg)
 {
     const struct metadata_response *answer = message;
@@ -198,7 +198,7 @@ static void records_without_a_key_go_where_there_is_a_leader(void **state)
     }
 }
 
-/* ---- topics that are gone ---- */
+/* ---- deleted topics ---- */
 
 static void delete_topic(struct pst_client *client, const char *topic)
 {
@@ -240,7 +240,8 @@ static void a_deleted_topic_goes_from_its_group(void **state)
     delete_topic(client, topics[1]);
     WAIT_FOR(count_assigned(consumer) == 2);
     MUST(pst_consumer_close(consumer, STAGE_WAIT_MS, &error));
-    assert_int_equal(partitions_of(client, topics[1]), -1); /* nobody has made it again by asking */
+    /* no Metadata request has auto-created it again */
+    assert_int_equal(partitions_of(client, topics[1]), -1);
     pst_consumer_free(consumer);
     pst_client_free(member);
     pst_client_free(client);
@@ -316,18 +317,18 @@ static void a_missing_topic_is_asked_for_ever_more_rarely(void **state)
     MUST(pst_consumer_assign(consumer, &assignment, 1, &error));
     MUST_FAIL(KAFKA_UNKNOWN_TOPIC_OR_PARTITION, pst_consumer_poll(consumer, STAGE_WAIT_MS, &message, &error));
     MUST_FAIL(PST_ERR_TIMED_OUT, pst_consumer_poll(consumer, 1000, &message, &error));
-    assert_in_range(count, 1, 100); /* every millisecond at first, then after an eighth of the time passed */
+    assert_in_range(count, 1, 100); /* every millisecond at first, then after an eighth of the elapsed time */
     pst_consumer_free(consumer);
     pst_client_free(client);
 }
 
-/* ---- leaders that have another log ---- */
+/* ---- log truncation after a leader change ---- */
 
-/* The cluster has elected a new leader whose log ends, in the epochs before its own, at `end`. */
+/* A simulated election.  In the new leader's log, the earlier epochs end at `end`. */
 struct election {
-    _Atomic int32_t epochs;  /* more than the broker knows */
-    _Atomic int64_t end;     /* -1: it says nothing of them; INT64_MAX: the log is whole */
-    _Atomic unsigned checks; /* answers about it */
+    _Atomic int32_t epochs;  /* added to the broker's real epoch */
+    _Atomic int64_t end;     /* -1 if the leader does not know them; INT64_MAX if nothing was truncated */
+    _Atomic unsigned checks; /* OffsetForLeaderEpoch responses */
 };
 
 static void raise_epochs(void *message, struct arena *arena, void *arg)
@@ -341,7 +342,7 @@ static void raise_epochs(void *message, struct arena *arena, void *arg)
             answer->topics[t].partitions[p].leader_epoch += election->epochs;
 }
 
-/* The broker itself knows nothing of the new epochs: requests must not speak of them. */
+/* The real broker does not know the new epochs, so requests must not contain them. */
 #define DEFINE_LOWER(function, request)                                                                      \
     static void function(void *message, struct arena *arena, void *arg)                                      \
     {                                                                                                        \
@@ -410,7 +411,7 @@ struct reader {
     const char *topic;
 };
 
-/* Has read `count` of RECORDS records; the others have been fetched. */
+/* Reads `count` of the RECORDS records.  The rest are prefetched. */
 static void start_reading(struct reader *reader, struct stage *stage, const char *reset, unsigned count)
 {
     struct pst_assignment assignment = {.offset = 0};
@@ -437,7 +438,7 @@ static void stop_reading(struct reader *reader)
     proxy_set_hook(reader->stage->proxy, NULL, NULL);
 }
 
-/* Returns when the consumer has asked the new leader `checks` times. */
+/* Returns when the consumer has sent `checks` validation requests to the new leader. */
 static void change_leader(struct reader *reader, int64_t end, unsigned checks)
 {
     unsigned before = reader->election.checks;
@@ -498,7 +499,7 @@ static void a_leader_that_knows_no_epoch_means_a_reset(void **state)
     stop_reading(&reader);
 }
 
-/* Only what was fetched ahead is gone: the application never saw it. */
+/* Only prefetched records are truncated, which the application never saw. */
 static void records_that_were_not_given_out_are_fetched_again(void **state)
 {
     struct reader reader;
@@ -509,7 +510,7 @@ static void records_that_were_not_given_out_are_fetched_again(void **state)
     stop_reading(&reader);
 }
 
-/* Another member has read and committed what this leader does not have. */
+/* Another member has committed an offset that this leader does not have. */
 static void a_committed_offset_is_checked_before_it_is_used(void **state)
 {
     struct pst_assignment assignment = {.offset = PST_OFFSET_STORED};
@@ -535,11 +536,11 @@ static void a_committed_offset_is_checked_before_it_is_used(void **state)
     stop_reading(&reader);
 }
 
-/* ---- errors that say nothing ---- */
+/* ---- unspecific errors ---- */
 
-#define NEWER_ERROR 9999 /* of a broker that knows more than we do */
+#define NEWER_ERROR 9999 /* a code from a newer broker */
 
-/* Puts an error in the place of the first answers of a kind. */
+/* Injects an error into the first responses of one API. */
 #define DEFINE_SPOIL(function, response, topics_of)                                                          \
     static void function(void *message, struct arena *arena, void *arg)                                      \
     {                                                                                                        \
@@ -557,7 +558,7 @@ DEFINE_SPOIL(spoil_fetch, fetch_response, responses)
 DEFINE_SPOIL(spoil_places, list_offsets_response, topics)
 
 struct spoiling {
-    _Atomic unsigned count; /* of each kind */
+    _Atomic unsigned count; /* per API */
     _Atomic unsigned fetches;
     _Atomic unsigned places;
 };

@@ -1,5 +1,5 @@
-/* The consumer of libpenstock with assigned partitions against a real daemon, through a proxy that loses,
- * breaks and spoils what it is told to. */
+/* The consumer of libpenstock with manually assigned partitions against a real daemon, through a proxy
+ * that drops frames, corrupts them and breaks connections. */
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "tests/support/stage.h"
@@ -193,7 +193,7 @@ static void the_descriptor_is_readable_until_all_records_are_polled(void **state
 
 static void *wake_consumer_in_poll(void *arg)
 {
-    pause_briefly(); /* either order is right; this makes the interesting one likely */
+    pause_briefly(); /* either order is valid; this makes the interesting one likely */
     pst_consumer_wakeup(arg);
     return NULL;
 }
@@ -239,7 +239,7 @@ static void a_new_assignment_replaces_the_old_one(void **state)
     pst_client_free(client);
 }
 
-/* ---- a position that is not there ---- */
+/* ---- positions outside the log ---- */
 
 static void remove_before(struct pst_client *client, const char *topic, int64_t offset)
 {
@@ -270,7 +270,7 @@ static void an_offset_outside_the_log_is_reset_as_configured(void **state)
     consumer = consumer_open(strict, topic, 0, 7);
     MUST_FAIL(KAFKA_OFFSET_OUT_OF_RANGE, pst_consumer_poll(consumer, STAGE_WAIT_MS, &message, &error));
     assert_string_equal(message.topic, topic);
-    MUST_FAIL(PST_ERR_TIMED_OUT, pst_consumer_poll(consumer, 20, &message, &error)); /* told once */
+    MUST_FAIL(PST_ERR_TIMED_OUT, pst_consumer_poll(consumer, 20, &message, &error)); /* reported only once */
     MUST(pst_consumer_seek(consumer, topic, 0, 41, &error));
     expect_next(consumer, 41);
     MUST(pst_consumer_seek(consumer, topic, 0, PST_OFFSET_RESET, &error));
@@ -424,10 +424,10 @@ static void a_record_larger_than_every_limit_comes_all_the_same(void **state)
 /* ---- faults ---- */
 
 struct meddling {
-    _Atomic unsigned fetches; /* answers seen */
+    _Atomic unsigned fetches; /* responses seen */
     unsigned every;
     enum proxy_verdict verdict;
-    _Atomic bool spoil; /* one byte at the end of the next answer that carries records */
+    _Atomic bool spoil; /* corrupts the last byte of the next response that has records */
 };
 
 static enum proxy_verdict meddle(struct proxy_frame *frame, void *arg)

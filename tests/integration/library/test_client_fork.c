@@ -1,4 +1,4 @@
-/* libpenstock in a process that was forked after a client was made. */
+/* libpenstock in a process that was forked after a client was created. */
 #include "tests/support/stage.h"
 
 #include <stdio.h>
@@ -13,7 +13,7 @@ static int open_stage(void **state)
     return stage_open(state, (const char *const[]){"group.initial.rebalance.delay.ms=0", NULL});
 }
 
-/* In the child: no cmocka there. */
+/* An assertion for the child, which cannot use cmocka. */
 static void expect(pst_err_t code, pst_err_t wanted, const char *what)
 {
     if (code == wanted)
@@ -84,7 +84,7 @@ static void a_forked_process_is_refused_what_its_parent_made_and_makes_its_own(v
         pst_consumer_free(it.consumer);
         pst_producer_free(it.producer);
         pst_client_free(it.client);
-#ifndef __SANITIZE_THREAD__ /* which knows no threads after a fork */
+#ifndef __SANITIZE_THREAD__ /* ThreadSanitizer does not support threads after a fork */
         it.client = client_open(*state, NULL);
         expect(end_of(it.client, it.topic, 0) >= 0, true, "a client of its own");
         pst_client_free(it.client);
@@ -95,7 +95,7 @@ static void a_forked_process_is_refused_what_its_parent_made_and_makes_its_own(v
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_true(WIFEXITED(status));
     assert_int_equal(WEXITSTATUS(status), 0);
-    /* and the parent has not noticed */
+    /* the parent is unaffected */
     MUST(pst_transaction_commit(it.producer, STAGE_WAIT_MS, &error));
     expect_values(it.consumer, 0, 1, 20, 0);
     MUST(pst_consumer_close(it.consumer, STAGE_WAIT_MS, &error));

@@ -1,5 +1,5 @@
-/* Consumer groups of libpenstock against a real broker, each test under both protocols as far as the broker
- * has them. */
+/* Consumer groups of libpenstock against a real broker.  Each test runs with both group protocols, if the
+ * broker supports them. */
 #include "protocol/api.h"
 #include "protocol/error_codes.h"
 #include "tests/support/stage.h"
@@ -27,7 +27,7 @@ static int open_stage(void **state)
 
 /* ---- members ---- */
 
-/* A consumer of the group, and what it was told. */
+/* A member of the group, and the events that it has received. */
 struct fellow {
     struct pst_client *client;
     struct pst_consumer *consumer;
@@ -36,10 +36,10 @@ struct fellow {
     unsigned lost;
     bool owns[PARTITIONS * 2];
     unsigned seen; /* records */
-    bool sleeps;   /* poll_all leaves it out */
+    bool sleeps;   /* poll_all skips this member */
 };
 
-/* The tests of one group under one protocol. */
+/* One group with one protocol, for one test. */
 struct party {
     const struct stage *stage;
     const char *protocol; /* "group.protocol=..." */
@@ -95,7 +95,7 @@ static void part(struct fellow *fellow)
     *fellow = (struct fellow){0};
 }
 
-/* Every member polls once; records are counted. */
+/* Polls every member once and counts the records. */
 static void poll_all(struct party *party)
 {
     for (int i = 0; i < FELLOWS_MAX; i++) {
@@ -123,7 +123,8 @@ static unsigned owned_by(const struct fellow *fellow)
     return count;
 }
 
-/* Every partition of `total` has exactly one owner, and nobody has more than `most`. */
+/* Returns true if each of the `total` partitions has exactly one owner, and no member has more than
+ * `most`. */
 static bool is_shared(struct party *party, unsigned total, unsigned most)
 {
     unsigned owners = 0;
@@ -175,8 +176,8 @@ static bool serves(struct pst_client *client, int16_t api_key)
     return found;
 }
 
-/* Runs the test with an own topic and group for each protocol; under the classic one with an eager and a
- * cooperative strategy, or with all. */
+/* Runs the test with its own topic and group for each protocol.  The classic protocol runs with an eager
+ * and a cooperative assignor, or with all assignors. */
 static void with_party(void **state, void (*test)(struct party *party), bool every_strategy)
 {
     static const struct {
@@ -223,7 +224,7 @@ static void share(struct party *party)
     WAIT_FOR(is_shared(party, PARTITIONS, 3));
     join(party, 2, NULL);
     WAIT_FOR(is_shared(party, PARTITIONS, 2));
-    /* sessions last three minutes: only a member that says good-bye is replaced in time */
+    /* sessions last three minutes, so the partitions move in time only if the member sends a leave */
     part(first);
     WAIT_FOR(is_shared(party, PARTITIONS, 3));
     part(&party->fellows[1]);
@@ -257,7 +258,7 @@ static void go_on(struct party *party)
     put_all(party->client, party->topic, 3, 50, 7, VALUE_BYTES);
     fellow = join(party, 0, NULL);
     WAIT_FOR((poll_all(party), fellow->seen >= 7));
-    part(fellow); /* commits by itself */
+    part(fellow); /* auto-commits */
     for (int32_t p = 0; p < PARTITIONS; p++)
         assert_int_equal(committed(party, p), p == 3 ? 57 : 50);
 }
@@ -267,7 +268,7 @@ static void the_next_member_goes_on_where_the_last_has_committed(void **state)
     with_party(state, go_on, false);
 }
 
-/* ---- notes with offsets, and callbacks ---- */
+/* ---- commit metadata and callbacks ---- */
 
 struct noted {
     unsigned calls;
@@ -317,7 +318,7 @@ static void commit_with_a_note(struct party *party)
               pst_consumer_commit(fellow->consumer, &wrong, 1, STAGE_WAIT_MS, &error));
 }
 
-/* The others of the same commit get through. */
+/* The other offsets of the same commit succeed. */
 static void commit_without_topic(struct party *party)
 {
     struct fellow *fellow = join(party, 0, "enable.auto.commit=false");
@@ -389,8 +390,8 @@ static void stop_polling(struct party *party)
     WAIT_FOR((poll_all(party), owned_by(other) == PARTITIONS));
     lazy->sleeps = false;
     WAIT_FOR(is_shared(party, PARTITIONS, 3));
-    /* more often on a machine that is too busy; revoked, when the other's coming was heard of before the loss
-     */
+    /* A busy machine causes more losses.  The event is "revoked" if the member learns of the other's join
+     * before it loses its partitions. */
     assert_true(lazy->lost + lazy->revoked >= 1);
     assert_int_equal(other->lost, 0);
 }
@@ -413,7 +414,8 @@ static bool has_members(struct party *party)
     return found;
 }
 
-/* A member has read up to offset 50 and does not poll for too long.  Meanwhile the group is set to 20. */
+/* A member reads up to offset 50 and exceeds max.poll.interval.ms.  Meanwhile the group's offset is set to
+ * 20. */
 static struct fellow *lose_its_place(struct party *party, const char *committing)
 {
     struct pst_commit reset = {.topic = party->topic, .partition = 0, .offset = 20, .leader_epoch = -1};
@@ -442,7 +444,7 @@ static void commit_too_late(struct party *party)
     party->polls = "max.poll.interval.ms=1000";
     put_all(party->client, party->topic, 0, 0, 50, VALUE_BYTES);
     fellow = lose_its_place(party, "auto.commit.interval.ms=10");
-    MUST(pst_consumer_poll(fellow->consumer, STAGE_WAIT_MS, &message, &error)); /* may commit, too */
+    MUST(pst_consumer_poll(fellow->consumer, STAGE_WAIT_MS, &message, &error)); /* may also commit */
     assert_int_equal(message.offset, 20);
     part(fellow);
 
@@ -461,7 +463,7 @@ static void commit_too_late(struct party *party)
     MUST_FAIL(KAFKA_UNKNOWN_MEMBER_ID,
               pst_consumer_commit(fellow->consumer, &late, 1, STAGE_WAIT_MS, &error));
     assert_int_equal(committed(party, 0), 20);
-    MUST(pst_consumer_assign(fellow->consumer, &by_hand, 1, &error)); /* now it speaks for itself */
+    MUST(pst_consumer_assign(fellow->consumer, &by_hand, 1, &error)); /* no longer commits as a member */
     MUST(pst_consumer_commit(fellow->consumer, &late, 1, STAGE_WAIT_MS, &error));
     assert_int_equal(committed(party, 0), 50);
 }
@@ -500,7 +502,7 @@ static void return_in_time(struct party *party)
     fellow = join(party, 0, "group.instance.id=first");
     WAIT_FOR(is_shared(party, PARTITIONS, 3));
     assert_memory_equal(owned, fellow->owns, sizeof owned);
-    assert_int_equal(other->assigned + other->revoked + other->lost, rebalances); /* it was not disturbed */
+    assert_int_equal(other->assigned + other->revoked + other->lost, rebalances); /* no rebalance */
 }
 
 static void a_static_member_finds_its_partitions_again(void **state)
@@ -516,7 +518,7 @@ static void fence(struct party *party)
     pst_err_t code;
 
     if (strstr(party->protocol, "consumer") != NULL)
-        return; /* there the second one is refused */
+        return; /* the consumer protocol rejects the second member instead */
     WAIT_FOR(is_shared(party, PARTITIONS, PARTITIONS));
     successor = join(party, 1, "group.instance.id=same");
     WAIT_FOR(
@@ -583,7 +585,7 @@ static void read_it_again(struct party *party)
     MUST(pst_delete_topics(party->client, &removal, 1, STAGE_WAIT_MS, &error));
     do
         MUST(pst_create_topics(party->client, &again, 1, false, STAGE_WAIT_MS, &error));
-    while (again.outcome.code == KAFKA_TOPIC_ALREADY_EXISTS); /* a deletion may take its time */
+    while (again.outcome.code == KAFKA_TOPIC_ALREADY_EXISTS); /* a deletion may take some time */
     assert_int_equal(again.outcome.code, 0);
     put_all(party->client, party->topic, 0, 0, 80, VALUE_BYTES);
     WAIT_FOR((poll_all(party), fellow->seen >= 50 + 80));
@@ -626,8 +628,8 @@ static void match(struct party *party)
     struct pst_new_topic later[2] = {{.partitions = 1, .replication_factor = -1},
                                      {.partitions = 1, .replication_factor = -1}};
     char pattern[128], names[2][128];
-    bool is_classic =
-        strstr(party->protocol, "classic") != NULL; /* else the broker looks every ten seconds */
+    /* otherwise the broker matches topics every ten seconds */
+    bool is_classic = strstr(party->protocol, "classic") != NULL;
     struct pst_message message;
     struct pst_error error;
 
@@ -643,7 +645,7 @@ static void match(struct party *party)
     if (!is_classic)
         make_both(party->client, later);
     MUST(pst_consumer_subscribe_pattern(fellow->consumer, pattern, NULL, NULL, &error));
-    if (is_classic) /* and the good one stays */
+    if (is_classic) /* the valid pattern stays in effect */
         MUST_FAIL(PST_ERR_INVALID_ARGUMENT,
                   pst_consumer_subscribe_pattern(fellow->consumer, "(", NULL, NULL, &error));
     put_all(party->client, party->topic, 4, 0, 1, VALUE_BYTES);
@@ -655,7 +657,7 @@ static void match(struct party *party)
     put_all(party->client, names[0], 0, 0, 1, VALUE_BYTES);
     MUST(pst_consumer_poll(fellow->consumer, STAGE_WAIT_MS, &message, &error));
     assert_string_equal(message.topic, names[0]);
-    assert_int_equal(count_assigned(fellow->consumer), PARTITIONS + 1); /* none of the cluster's own */
+    assert_int_equal(count_assigned(fellow->consumer), PARTITIONS + 1); /* no internal topics */
 }
 
 static void a_pattern_finds_topics_made_later(void **state)
@@ -679,7 +681,7 @@ static void assign_by_hand(struct party *party)
     MUST(pst_consumer_assign(consumer, &stored, 1, &error));
     expect_values(consumer, 0, 10, VALUE_BYTES, 0);
     WAIT_FOR(
-        (pst_consumer_poll(consumer, 0, &message, &error), committed(party, 0) == 20)); /* by time alone */
+        (pst_consumer_poll(consumer, 0, &message, &error), committed(party, 0) == 20)); /* by the timer */
     pst_consumer_free(consumer);
     pst_client_free(client);
     put_all(party->client, party->topic, 0, 20, 5, VALUE_BYTES);
@@ -714,7 +716,7 @@ static void a_consumer_without_group_id_is_refused_what_needs_one(void **state)
     pst_client_free(client);
 }
 
-/* ---- from outside ---- */
+/* ---- administration ---- */
 
 static void administer(struct party *party)
 {
@@ -772,7 +774,8 @@ static void groups_are_seen_set_and_deleted_from_outside(void **state)
 
 /* ---- faults ---- */
 
-/* One in eight frames about the group; drawn, because what is counted may keep time with heartbeats. */
+/* Breaks one in eight group frames.  The choice is random, because a counter could fall into step with the
+ * heartbeats. */
 static enum proxy_verdict break_some(struct proxy_frame *frame, void *arg)
 {
     uint64_t *random = arg;
@@ -783,8 +786,8 @@ static enum proxy_verdict break_some(struct proxy_frame *frame, void *arg)
     return is_group && *random >> 61 == 0 ? PROXY_BREAK : PROXY_PASS;
 }
 
-/* Members come and go while records arrive over connections that break: each record is read, and what is
- * committed never goes back. */
+/* Members join and leave while records arrive over breaking connections.  Every record is read, and
+ * committed offsets never move backwards. */
 static void churn(struct party *party)
 {
     enum { ROUNDS = 4, EACH = 20 };
@@ -794,7 +797,7 @@ static void churn(struct party *party)
     unsigned total = 0;
 
     if (stage->proxy != NULL) {
-        /* a member that never hears the id it was given is waited for until then */
+        /* the group waits this long for a member that never received its id */
         party->session = "session.timeout.ms=1000";
         proxy_set_hook(stage->proxy, break_some, &random);
     }

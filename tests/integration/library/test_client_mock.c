@@ -1,5 +1,5 @@
-/* libpenstock against a cluster nobody here wrote: the mock cluster inside librdkafka, three brokers whose
- * partitions move, that refuse and fall silent on command. */
+/* libpenstock against an independent implementation: librdkafka's mock cluster.  Its three brokers move
+ * partitions, return errors and go down on command. */
 #if defined(__SANITIZE_THREAD__)
 #define NO_MOCK                                                                                              \
     "librdkafka starts threads with thrd_create, which ThreadSanitizer does not know: it would crash"
@@ -33,7 +33,7 @@ int main(void)
 #define VALUE_BYTES 100
 
 struct mock {
-    struct stage stage; /* first: the helpers of stage.h take it */
+    struct stage stage; /* must be first: the helpers of stage.h take it */
     rd_kafka_t *handle;
     rd_kafka_mock_cluster_t *cluster;
 };
@@ -50,7 +50,7 @@ static int open_mock(void **state)
     assert_non_null(mock->handle);
     mock->cluster = rd_kafka_mock_cluster_new(mock->handle, BROKERS);
     assert_non_null(mock->cluster);
-    /* from version 4 on its answers have leader epochs of 8 bytes */
+    /* from version 4 on, the mock encodes leader epochs with 8 bytes */
     assert_int_equal(rd_kafka_mock_set_apiversion(mock->cluster, API_LIST_OFFSETS, 0, 3), 0);
     snprintf(mock->stage.bootstrap, sizeof mock->stage.bootstrap, "%s",
              rd_kafka_mock_cluster_bootstraps(mock->cluster));
@@ -68,7 +68,7 @@ static int close_mock(void **state)
     return 0;
 }
 
-/* The mock does not look at sequence numbers, so one request at a time has to keep the order. */
+/* The mock ignores sequence numbers, so only one request may be in flight to keep the order. */
 static struct pst_client *quick_client(struct mock *mock)
 {
     return client_open(&mock->stage, "max.in.flight.requests.per.connection=1", "retry.backoff.ms=5",
@@ -235,7 +235,7 @@ static void a_partition_is_read_where_the_leader_says(void **state)
     MUST(pst_consumer_new(client, &consumer, &error));
     MUST(pst_consumer_assign(consumer, &assignment, 1, &error));
     expect_values(consumer, 0, 50, VALUE_BYTES, 0);
-    /* the follower is gone: the leader has it all */
+    /* without the follower, the consumer reads from the leader */
     assert_int_equal(rd_kafka_mock_partition_set_follower(mock->cluster, topic, 0, -1), 0);
     rd_kafka_mock_broker_set_down(mock->cluster, 2);
     put_all(client, topic, 0, 50, 50, VALUE_BYTES);
@@ -247,7 +247,7 @@ static void a_partition_is_read_where_the_leader_says(void **state)
 
 static void answers_of_old_brokers_are_understood(void **state)
 {
-    /* the ranges of Apache Kafka 1.0, as far as the mock goes */
+    /* the version ranges of Apache Kafka 1.0, as far as the mock supports them */
     static const struct {
         int16_t key, low, high;
     } old[] = {{API_PRODUCE, 0, 3}, {API_FETCH, 0, 4}, {API_LIST_OFFSETS, 0, 1}, {API_METADATA, 0, 2}};

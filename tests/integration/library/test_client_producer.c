@@ -1,5 +1,5 @@
-/* The producer of libpenstock against a real daemon, through a proxy that loses and breaks what it is told
- * to. */
+/* The producer of libpenstock against a real daemon, through a proxy that drops frames and breaks
+ * connections. */
 #include "client/producer/partitioner.h"
 #include "common/murmur2.h"
 #include "protocol/api.h"
@@ -19,13 +19,13 @@ static int open_stage(void **state)
     return stage_open(state, settings);
 }
 
-/* ---- what a proxy does to produce requests ---- */
+/* ---- faults that the proxy injects into Produce requests ---- */
 
 struct meddling {
     _Atomic unsigned requests; /* produce requests seen */
     _Atomic unsigned answers;
-    unsigned every;             /* each so many-th is treated so */
-    enum proxy_verdict request; /* PROXY_PASS: not at all */
+    unsigned every;             /* every nth frame gets the verdict */
+    enum proxy_verdict request; /* PROXY_PASS for no fault */
     enum proxy_verdict answer;
 };
 
@@ -40,7 +40,7 @@ static enum proxy_verdict meddle(struct proxy_frame *frame, void *arg)
     return ++meddling->requests % meddling->every == 0 ? meddling->request : PROXY_PASS;
 }
 
-/* ---- what arrives ---- */
+/* ---- delivered records ---- */
 
 static void check_rich_record(const struct pst_message *message, int i)
 {
@@ -185,7 +185,7 @@ static void note_placement(const struct pst_delivery *delivery, void *arg)
 
 static void keys_go_where_java_puts_them(void **state)
 {
-    /* murmur2 as in test_partitioner.c; here: that the records are there */
+    /* test_partitioner.c checks murmur2; this checks that the records reach those partitions */
     struct pst_client *client = client_open(*state, NULL);
     const char *topic = topic_make(client, 7, NULL);
     struct pst_record record = PST_RECORD_INIT;
@@ -237,7 +237,7 @@ static void records_without_key_stay_together_for_a_batch_and_then_move(void **s
     for (int32_t p = 0; p < 5; p++)
         used += placement.count[p] > 0;
     assert_int_equal(used, 5);
-    /* 2000 bytes of batch hold 8 to 10 of them */
+    /* a batch of 2000 bytes holds 8 to 10 records */
     assert_in_range(switches, 400 / 12, 400 / 7);
     pst_producer_free(producer);
     pst_client_free(client);
@@ -295,7 +295,7 @@ static void the_delivery_has_the_brokers_time_when_the_topic_wants_it(void **sta
     pst_client_free(client);
 }
 
-/* ---- what is refused ---- */
+/* ---- rejected records ---- */
 
 static void a_record_that_contradicts_the_header_file_is_refused_at_once(void **state)
 {
@@ -371,7 +371,7 @@ static void a_topic_created_while_a_record_waits_for_it_gets_the_record(void **s
     pst_client_free(client);
 }
 
-/* Bytes that 200 records of hexadecimal digits take on the wire. */
+/* Returns the bytes that 200 records of hexadecimal digits take on the wire. */
 static uint64_t lz4_bytes(const struct stage *stage, const char *level)
 {
     struct pst_client *client =
@@ -424,7 +424,7 @@ static void a_record_over_max_request_size_is_refused_here_one_over_the_topics_l
     record.value = value_of(0, 100000);
     record.value_bytes = 100000;
     MUST_FAIL(PST_ERR_MESSAGE_TOO_LARGE, pst_produce(producer, &record, tag_of(1), &error));
-    record.value_bytes = 99940; /* too large only with what is around it: the text counts that */
+    record.value_bytes = 99940; /* too large only with its overhead, which the message includes */
     MUST_FAIL(PST_ERR_MESSAGE_TOO_LARGE, pst_produce(producer, &record, tag_of(1), &error));
     assert_non_null(strstr(error.text, " 1000"));
     record.value_bytes = 50000;
@@ -432,7 +432,7 @@ static void a_record_over_max_request_size_is_refused_here_one_over_the_topics_l
     MUST(pst_producer_flush(producer, STAGE_WAIT_MS, &error));
     assert_int_equal(outcomes.failed, 1);
     assert_int_equal(outcomes.last_error, KAFKA_MESSAGE_TOO_LARGE);
-    /* and the producer goes on */
+    /* the producer still works */
     put_values(producer, topic, 0, 0, 10, 100);
     MUST(pst_producer_flush(producer, STAGE_WAIT_MS, &error));
     assert_int_equal(outcomes.delivered, 10);
@@ -482,9 +482,9 @@ static void bad_configurations_are_refused_with_a_hint(void **state)
     pst_config_free(config);
 }
 
-/* ---- nobody there ---- */
+/* ---- unreachable brokers ---- */
 
-/* A port that is taken, and nobody listens there.  Close the descriptor to give it back. */
+/* Binds a port without listening on it.  Close the descriptor to release the port. */
 static int take_port(uint16_t *ret_port)
 {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -515,14 +515,14 @@ static void an_address_that_only_the_broker_names_is_told_as_such(void **state)
     client = client_open(&stage, "metadata.max.age.ms=10", "retry.backoff.max.ms=100",
                          "request.timeout.ms=100", "delivery.timeout.ms=500", NULL);
     MUST(pst_producer_new(client, NULL, NULL, &producer, &error));
-    record.topic = topic_name(); /* made by asking: the address given works */
+    record.topic = topic_name(); /* auto-created, because the bootstrap address works */
     MUST_FAIL(PST_ERR_DELIVERY_TIMED_OUT, pst_produce_wait(producer, &record, NULL, NULL, &error));
     assert_non_null(strstr(error.text, address));
     assert_non_null(strstr(error.text, "advertised.listeners"));
-    MUST_FAIL(PST_ERR_TRANSPORT, pst_client_trouble(client, &error)); /* however many answers come */
+    MUST_FAIL(PST_ERR_TRANSPORT, pst_client_trouble(client, &error)); /* despite Metadata responses */
     assert_non_null(strstr(error.text, address));
     pst_producer_free(producer);
-    WAIT_FOR(pst_client_trouble(client, &error) == PST_ERR_NONE); /* nobody needs that address now */
+    WAIT_FOR(pst_client_trouble(client, &error) == PST_ERR_NONE); /* the address is no longer needed */
     pst_client_free(client);
     daemon_stop(daemon);
     daemon_free(daemon);
@@ -564,7 +564,7 @@ static void an_unreachable_broker_is_told_with_its_address_and_why(void **state)
     (void)state;
     snprintf(address, sizeof address, "127.0.0.1:%u", (unsigned)proxy_port(refusing));
     memcpy(nowhere.bootstrap, address, sizeof address);
-    proxy_free(refusing); /* nobody listens there now */
+    proxy_free(refusing); /* the port now refuses connections */
     client = client_open(&nowhere, "max.block.ms=400", NULL);
     MUST(pst_producer_new(client, NULL, NULL, &producer, &error));
     record.topic = "any";
@@ -576,7 +576,7 @@ static void an_unreachable_broker_is_told_with_its_address_and_why(void **state)
     pst_client_free(client);
 }
 
-/* Time until the result of a record that no broker answers for. */
+/* Returns the time until a record fails because no broker responds. */
 static int64_t silence_ms(const struct stage *stage, const char *topic, const char *request_timeout,
                           const char *delivery_timeout)
 {
@@ -612,12 +612,12 @@ static void a_broker_that_falls_silent_costs_delivery_timeout_and_no_more(void *
     int64_t took_ms = INT64_MAX;
 
     stage_needs_own(stage);
-    client = client_open(stage, NULL); /* a topic may take longer to make than a record may take below */
+    client = client_open(stage, NULL); /* creating a topic may take longer than the timeouts below */
     topic = topic_make(client, 1, NULL);
     pst_client_free(client);
     assert_in_range(silence_ms(stage, topic, "request.timeout.ms=300", "delivery.timeout.ms=1000"), 900,
                     60000);
-    /* the second request is under way when the time is over; a busy machine gets more than one try */
+    /* the second request is in flight when the time is up; a busy machine gets several tries */
     for (int try = 0; try < 5 && took_ms >= 1900; try++)
         took_ms = silence_ms(stage, topic, "request.timeout.ms=1000", "delivery.timeout.ms=1010");
     assert_in_range(took_ms, 900, 1899);
@@ -663,7 +663,7 @@ static void buffer_memory_holds_the_producer_back_and_lets_it_go_again(void **st
     proxy_aim(stage->proxy, daemon_port(stage->daemon));
     WAIT_FOR(pst_produce(producer, &record, tag_of(count + 1), &error) == PST_ERR_NONE);
     count++;
-    put_values(producer, topic, 0, count, 300, 1000); /* waits for room again and again */
+    put_values(producer, topic, 0, count, 300, 1000); /* repeatedly waits for buffer space */
     count += 300;
     MUST(pst_producer_flush(producer, STAGE_WAIT_MS, &error));
     assert_int_equal(outcomes.delivered, count);
@@ -727,13 +727,13 @@ static void freeing_a_producer_fails_what_is_left_and_tells_each_record(void **s
     pst_client_free(client);
 }
 
-/* ---- nothing twice, nothing lost, nothing out of order ---- */
+/* ---- no duplicates, losses or reordering ---- */
 
 static void produce_through(struct stage *stage, struct meddling *meddling, unsigned count)
 {
     struct pst_client *client = client_open(stage, "linger.ms=1", "batch.size=2000", "retry.backoff.ms=5",
                                             "reconnect.backoff.ms=5", "request.timeout.ms=1000", NULL);
-    struct pst_client *patient = client_open(stage, NULL); /* asked twice, the broker says that it exists */
+    struct pst_client *patient = client_open(stage, NULL); /* a retried CreateTopics would fail */
     const char *topic = topic_make(patient, 2, NULL);
     struct outcomes outcomes = {0};
     struct pst_producer_stats stats;
@@ -895,7 +895,7 @@ static void many_threads_share_a_producer_and_each_keeps_its_order(void **state)
     for (int i = 0; i < 6; i++)
         pthread_join(workers[i].thread, NULL);
     assert_int_equal(failures, 0);
-    assert_int_equal(outcomes.delivered, 6 * (2000 - 4)); /* the blocking ones are told to their callers */
+    assert_int_equal(outcomes.delivered, 6 * (2000 - 4)); /* pst_produce_wait calls no callback */
     assert_int_equal(outcomes.out_of_order, 0);
     for (int32_t p = 0; p < 6; p++)
         assert_int_equal(end_of(client, topic, p), 2000);

@@ -1,5 +1,5 @@
-/* libpenstock and a broker that encrypts, wants to know who is there, and does not let everybody do
- * everything: users, permissions and quotas are made with the library itself. */
+/* libpenstock against a broker with TLS, SASL and ACLs.  The tests create users, ACLs and quotas through
+ * the library itself. */
 #include "protocol/error_codes.h"
 #include "tests/support/certificates.h"
 #include "tests/support/stage.h"
@@ -14,7 +14,7 @@
 #define SESSION_MS  "1000"
 
 static char *folder;
-static char *trust; /* the setting */
+static char *trust; /* the setting that names the CA */
 
 static void write_certificates(void)
 {
@@ -73,7 +73,7 @@ static int close_guarded_stage(void **state)
     return 0;
 }
 
-/* settings: a mechanism with its user and password */
+/* The arguments are the settings for a mechanism, a user and a password. */
 #define OPEN(...) client_open(*state, "security.protocol=SASL_SSL", trust, __VA_ARGS__, NULL)
 
 static pst_err_t log_in_as(void **state, const char *user, const char *password)
@@ -190,7 +190,7 @@ static void entries_allow_what_was_refused_until_they_are_deleted(void **state)
     pst_client_free(admin);
 }
 
-/* The value of the only quota that bob has; below 0: he has none. */
+/* Returns the value of bob's only quota, or a negative number if he has none. */
 static double rate_of_bob(struct pst_client *admin)
 {
     const struct pst_quota_entity bob = {.user = "bob"};

@@ -19,7 +19,7 @@ static int open_stage(void **state)
     return stage_open(state, settings);
 }
 
-/* Skips the test where there are no transactions. */
+/* Skips the test if the broker does not support transactions. */
 static void need_transactions(const struct stage *stage)
 {
     struct pst_client *client = client_open(stage, NULL);
@@ -44,7 +44,7 @@ struct writer {
     struct outcomes outcomes;
 };
 
-/* With its transactional.id, initialized. */
+/* Opens a producer with this transactional.id and initializes its transactions. */
 static void writer_open(struct writer *writer, const struct stage *stage, const char *id)
 {
     struct pst_error error;
@@ -63,7 +63,7 @@ static void writer_close(struct writer *writer)
     pst_client_free(writer->client);
 }
 
-/* How often each number stands in the topic's partition, as one reader sees it. */
+/* Counts how often each number occurs in the partition, as seen with this isolation level. */
 static unsigned count_numbers(const struct stage *stage, const char *isolation, const char *topic,
                               int32_t partition, unsigned counts[NUMBERS_MAX])
 {
@@ -113,7 +113,7 @@ static void what_is_committed_is_seen_and_what_is_aborted_is_not(void **state)
             MUST(pst_transaction_abort(writer.producer, STAGE_WAIT_MS, &error));
         }
     }
-    MUST(pst_transaction_begin(writer.producer, &error)); /* with nothing in it */
+    MUST(pst_transaction_begin(writer.producer, &error)); /* an empty transaction */
     MUST(pst_transaction_commit(writer.producer, STAGE_WAIT_MS, &error));
     for (int32_t p = 0; p < PARTITIONS; p++) {
         assert_int_equal(count_numbers(*state, "isolation.level=read_uncommitted", topic, p, counts),
@@ -291,7 +291,7 @@ static bool has_open_transaction(struct pst_client *client, const char *topic)
     return open;
 }
 
-/* The next record goes to a partition that is in the transaction, or to another one. */
+/* The next record goes either to a partition that is in the transaction or to a new one. */
 static void a_transaction_that_took_too_long_fails_with_its_next_record(void **state)
 {
     struct writer writers[2] = {0};
@@ -424,7 +424,7 @@ static bool has_members(struct pst_client *client, const char *group)
     return found;
 }
 
-/* The offset of what `consumer` has read last, in the name of whom it says it is. */
+/* Expects the coordinator to reject the consumer's last offset, sent with the consumer's membership. */
 static void refuse_offsets(struct writer *writer, struct pst_consumer *consumer, const char *topic)
 {
     struct pst_commit commit = {.topic = topic, .partition = 0, .offset = 1, .leader_epoch = -1};
@@ -463,7 +463,7 @@ static void offsets_of_lost_partitions_fail_their_transaction(void **state)
         MUST(pst_consumer_new(client, &consumer, &error));
         MUST(pst_consumer_subscribe(consumer, &topic, 1, NULL, NULL, &error));
         MUST(pst_consumer_poll(consumer, STAGE_WAIT_MS, &message, &error));
-        WAIT_FOR(!has_members(writer.client, topic)); /* it has not polled in time */
+        WAIT_FOR(!has_members(writer.client, topic)); /* it exceeded max.poll.interval.ms */
         refuse_offsets(&writer, consumer, topic);
         MUST(pst_consumer_subscribe(consumer, NULL, 0, NULL, NULL, &error));
         refuse_offsets(&writer, consumer, topic);
@@ -502,7 +502,7 @@ static void offsets_that_were_not_heard_may_be_sent_again(void **state)
     writer_close(&writer);
 }
 
-/* One in six frames that transactions are made of. */
+/* Breaks one in six of the frames that belong to transactions. */
 static enum proxy_verdict break_some(struct proxy_frame *frame, void *arg)
 {
     uint64_t *random = arg;
@@ -513,7 +513,7 @@ static enum proxy_verdict break_some(struct proxy_frame *frame, void *arg)
     return is_ours && (*random >> 33) % 6 == 0 ? PROXY_BREAK : PROXY_PASS;
 }
 
-/* Each transaction is written until it is committed; what was begun twice is there once. */
+/* Each transaction is retried until it commits.  Its records must appear exactly once. */
 static void connections_that_break_repeat_and_lose_nothing(void **state)
 {
     enum { TRANSACTIONS = 30, EACH = 5 };

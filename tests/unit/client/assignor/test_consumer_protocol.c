@@ -1,5 +1,5 @@
-/* Against bytes made by kafka-clients 4.3.1: topics a and b subscribed to, then a-0, a-2 and b-1 owned since
- * generation 7 by a member in rack r1. */
+/* The expected bytes come from kafka-clients 4.3.1.  A member in rack r1 subscribes to topics a and b, and
+ * later owns a-0, a-2 and b-1 in generation 7. */
 #include "client/assignor/consumer_protocol.h"
 
 #include "client/assignor/plan.h"
@@ -113,7 +113,8 @@ static void assignments_are_written_as_java_does_and_read_back(void **state)
     arena_free(arena);
 }
 
-/* A leader must divide among those it understands, whatever the others send. */
+/* A leader must assign partitions to the members whose subscriptions it can decode, whatever the others
+ * send. */
 static void a_plan_survives_any_truncation_of_a_subscription(void **state)
 {
     size_t length;

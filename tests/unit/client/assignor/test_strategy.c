@@ -21,7 +21,8 @@ struct fixture {
     struct strategy_group group;
 };
 
-/* Topics t00, t01, ... of `partitions` each; members C000, C001, ... who subscribe to all of them. */
+/* Creates topics t00, t01, ... with `partitions` each, and members C000, C001, ... that subscribe to all
+ * of them. */
 static struct fixture *prepare(size_t topics, int32_t partitions, size_t members)
 {
     struct fixture *f = calloc(1, sizeof *f);
@@ -70,7 +71,7 @@ static void assign(struct fixture *f, const char *name)
     assert_int_equal(strategy_assign(strategy, &f->group), PST_OK);
 }
 
-/* "C000:t0-0 t0-2; C001:..." with one digit for the topic. */
+/* Formats the assignment as "C000 0-0 0-2; C001 ...", with one digit for the topic. */
 static const char *result_of(const struct fixture *f)
 {
     static char text[4096];
@@ -87,7 +88,7 @@ static const char *result_of(const struct fixture *f)
     return text;
 }
 
-/* The next rebalance begins with what this one gave. */
+/* Makes this assignment the owned partitions of the next rebalance. */
 static void keep_result(struct fixture *f, int32_t generation)
 {
     for (size_t m = 0; m < f->group.member_count; m++) {
@@ -97,7 +98,7 @@ static void keep_result(struct fixture *f, int32_t generation)
     }
 }
 
-/* ---- as Java documents and does it ---- */
+/* ---- the results that Java documents and produces ---- */
 
 static void range_gives_runs_of_each_topic(void **state)
 {
@@ -149,14 +150,14 @@ static void java_names_are_understood(void **state)
     assert_null(strategy_find(STR_LITERAL("best")));
 }
 
-/* ---- racks: a letter each ---- */
+/* ---- racks, named by letters ---- */
 
 static uint32_t rack_of(char letter)
 {
     return letter == '-' ? NO_RACK : (uint32_t)(letter - 'a');
 }
 
-/* partitions: "ab b": the first has replicas in a and b, the second in b. */
+/* "ab b" means that the first partition has replicas in racks a and b, and the second in b. */
 static void place(struct fixture *f, size_t topic, const char *partitions)
 {
     struct strategy_racks *racks = arena_array(f->arena, strlen(partitions) + 1, sizeof *racks);
@@ -175,7 +176,7 @@ static void place(struct fixture *f, size_t topic, const char *partitions)
     f->group.rack_count = 5;
 }
 
-/* Each result is the one of Java's RangeAssignor (4.3.1). */
+/* The expected results come from Java's RangeAssignor (4.3.1). */
 static void range_follows_the_racks_as_java_does(void **state)
 {
     static const struct {
@@ -183,13 +184,12 @@ static void range_follows_the_racks_as_java_does(void **state)
     } rows[] = {
         {"a b c", NULL, "cba", "C000 0-2; C001 0-1; C002 0-0"},
         {"a b c", NULL, "---", "C000 0-0; C001 0-1; C002 0-2"},
-        {"abc abc abc", NULL, "cba", "C000 0-0; C001 0-1; C002 0-2"}, /* everybody has everything near */
-        {"a b c", NULL, "eee", "C000 0-0; C001 0-1; C002 0-2"},       /* nobody has anything near */
+        {"abc abc abc", NULL, "cba", "C000 0-0; C001 0-1; C002 0-2"}, /* every rack has every partition */
+        {"a b c", NULL, "eee", "C000 0-0; C001 0-1; C002 0-2"},       /* no member's rack has a replica */
         {"b b a a", NULL, "ab-", "C000 0-2 0-3; C001 0-0; C002 0-1"}, /* one topic: member by member */
         {"b b a a", "b b a a", "ab-",
-         "C000 0-2 1-2; C001 0-0 0-1 1-0 1-1; C002 0-3 1-3"}, /* or by partition */
-        {"a b c", "b c a", "abc",
-         "C000 0-0 1-0; C001 0-1 1-1; C002 0-2 1-2"}, /* what belongs together first */
+         "C000 0-2 1-2; C001 0-0 0-1 1-0 1-1; C002 0-3 1-3"},                  /* or by partition */
+        {"a b c", "b c a", "abc", "C000 0-0 1-0; C001 0-1 1-1; C002 0-2 1-2"}, /* co-partitioning wins */
         {"ab ab ab", "c a b", "eab", "C000 0-0 1-0; C001 0-1 1-1; C002 0-2 1-2"},
         {"a b", "a b c", "cba", "C000 1-2; C001 0-1 1-1; C002 0-0 1-0"},
     };
@@ -289,7 +289,7 @@ static void claims_of_partitions_that_are_gone_are_ignored(void **state)
 
     (void)state;
     subscribe(f, 0, 1, first_only);
-    f->members[0].owned = claims; /* t01 is not subscribed to any more */
+    f->members[0].owned = claims; /* the member no longer subscribes to t01 */
     f->members[0].owned_count = 4;
     f->members[0].generation = 3;
     assign(f, "cooperative-sticky");
@@ -311,7 +311,7 @@ static void cooperative_partitions_are_free_before_they_are_given(void **state)
     f->group.member_count = 2;
     assign(f, "cooperative-sticky");
     assert_int_equal(f->members[0].assigned_count, 2);
-    assert_int_equal(f->members[1].assigned_count, 0); /* the first one still has them */
+    assert_int_equal(f->members[1].assigned_count, 0); /* the first member still owns them */
     keep_result(f, 2);
     assign(f, "cooperative-sticky");
     assert_int_equal(f->members[0].assigned_count, 2);
@@ -319,7 +319,7 @@ static void cooperative_partitions_are_free_before_they_are_given(void **state)
     finish(f);
 }
 
-/* ---- whatever the subscriptions ---- */
+/* ---- arbitrary subscriptions ---- */
 
 static uint32_t draw(uint64_t *random, uint32_t below)
 {
@@ -337,8 +337,8 @@ static bool is_subscribed(const struct strategy_member *member, uint32_t topic)
     return false;
 }
 
-/* Each partition with a subscriber has one owner, a subscriber; under sticky none could go to somebody who
- * would still have less than its owner. */
+/* Checks that each partition of a subscribed topic has one owner, which subscribes to it.  With the sticky
+ * assignor, no move may improve the balance. */
 static void check(const struct fixture *f, bool is_balanced)
 {
     int owner[TOPICS_MAX][8];
@@ -374,7 +374,7 @@ static bool nothing_moves(const struct fixture *f)
     return true;
 }
 
-/* Up to three replicas in up to four racks, and members in these and another one. */
+/* Places up to three replicas in up to four racks, and the members in these racks and one more. */
 static void place_by_chance(struct fixture *f, uint64_t *random)
 {
     for (size_t t = 0; t < f->group.topic_count; t++) {
@@ -425,7 +425,7 @@ static void any_subscriptions_are_served_whole_and_balanced(void **state)
     }
 }
 
-/* Each rebalance in which something moves is followed by another one. */
+/* Each rebalance that moves a partition is followed by another one. */
 static void cooperative_rebalances_come_to_an_end(void **state)
 {
     uint64_t random = 88172645463325252u;

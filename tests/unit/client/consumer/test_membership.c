@@ -60,7 +60,7 @@ static void carry_out(struct fixture *f)
     membership_change_done(&f->m, f->m.change_number, f->now_us);
 }
 
-/* Joins as generation 1 with `count` partitions of a. */
+/* Joins in generation 1 with `count` partitions of topic a. */
 static void join_classic(struct fixture *f, int32_t count)
 {
     struct partition_list list = partitions("a", count);
@@ -81,7 +81,7 @@ static void a_member_joins_syncs_and_sends_heartbeats(void **state)
 
     (void)state;
     assert_int_equal(next(&f), MEMBERSHIP_JOIN);
-    assert_int_equal(next(&f), MEMBERSHIP_REST); /* one at a time */
+    assert_int_equal(next(&f), MEMBERSHIP_REST); /* one request at a time */
     membership_named(&f.m, STR_LITERAL("me"));
     assert_string_equal(f.m.id, "me");
     join_classic(&f, 3);
@@ -107,12 +107,12 @@ static void an_eager_member_gives_up_everything_before_it_joins_again(void **sta
     assert_int_equal(next(&f), MEMBERSHIP_REST);
     assert_int_equal(f.m.change, CHANGE_RELEASE);
     assert_int_equal(f.m.owned.count, 0);
-    assert_int_equal(membership_owned(&f.m)->count, 3); /* until the application is through */
+    assert_int_equal(membership_owned(&f.m)->count, 3); /* until the application has applied the change */
     f.now_us += INTERVAL_US;
-    assert_int_equal(next(&f), MEMBERSHIP_HEARTBEAT); /* it is slow, and alive */
+    assert_int_equal(next(&f), MEMBERSHIP_HEARTBEAT); /* heartbeats continue for a slow application */
     membership_alive(&f.m);
     carry_out(&f);
-    assert_int_equal(f.m.last.count, 3); /* for a sticky leader */
+    assert_int_equal(f.m.last.count, 3); /* for a sticky assignor */
     join_classic(&f, 2);
     membership_free(&f.m);
 }
@@ -125,13 +125,13 @@ static void a_cooperative_member_keeps_reading_and_joins_twice(void **state)
     (void)state;
     join_classic(&f, 3);
     membership_ask_rebalance(&f.m);
-    assert_int_equal(next(&f), MEMBERSHIP_JOIN); /* nothing to give up yet */
+    assert_int_equal(next(&f), MEMBERSHIP_JOIN); /* nothing to revoke yet */
     membership_joined(&f.m, STR_LITERAL("me"), 2);
     assert_int_equal(next(&f), MEMBERSHIP_SYNC);
     membership_synced(&f.m, &fewer, f.now_us);
-    assert_int_equal(next(&f), MEMBERSHIP_REST); /* a-2 has to be given up first */
+    assert_int_equal(next(&f), MEMBERSHIP_REST); /* a-2 must be revoked first */
     carry_out(&f);
-    assert_int_equal(next(&f), MEMBERSHIP_JOIN); /* so that somebody else can have it */
+    assert_int_equal(next(&f), MEMBERSHIP_JOIN); /* so that another member can get it */
     membership_free(&f.m);
 }
 
@@ -168,7 +168,7 @@ static void a_member_is_remembered_until_it_is_another_one(void **state)
     assert_string_equal(f.m.last_id, "me");
     assert_int_equal(f.m.last_generation, 1);
     membership_return(&f.m);
-    assert_int_equal(next(&f), MEMBERSHIP_REST); /* until the application knows of its loss */
+    assert_int_equal(next(&f), MEMBERSHIP_REST); /* until the application has seen the loss */
     carry_out(&f);
     assert_int_equal(next(&f), MEMBERSHIP_JOIN);
     assert_string_equal(f.m.last_id, "me");
@@ -197,7 +197,7 @@ static void a_member_the_coordinator_has_forgotten_loses_everything_and_joins_an
         assert_int_equal(f.m.owned.count, 0);
         assert_string_equal(f.m.id, i == 0 ? "" : "me");
         f.now_us += INTERVAL_US;
-        assert_int_equal(next(&f), MEMBERSHIP_REST); /* no member: no heartbeat */
+        assert_int_equal(next(&f), MEMBERSHIP_REST); /* only members send heartbeats */
         carry_out(&f);
         join_classic(&f, 1);
         membership_free(&f.m);
@@ -294,14 +294,14 @@ static void leaving_does_not_wait_for_others_to_join(void **state)
     membership_ask_rebalance(&f.m);
     assert_int_equal(next(&f), MEMBERSHIP_REST);
     carry_out(&f);
-    assert_int_equal(next(&f), MEMBERSHIP_JOIN); /* its answer may take minutes */
+    assert_int_equal(next(&f), MEMBERSHIP_JOIN); /* the response may take minutes */
     assert_false(membership_is_out(&f.m));
     membership_leave(&f.m);
     assert_int_equal(next(&f), MEMBERSHIP_LEAVE);
     assert_int_equal(next(&f), MEMBERSHIP_REST);
     membership_left(&f.m);
     assert_true(membership_is_out(&f.m));
-    assert_false(membership_is_changing(&f.m)); /* the application has given up everything itself */
+    assert_false(membership_is_changing(&f.m)); /* the application has already revoked everything */
     assert_int_equal(next(&f), MEMBERSHIP_REST);
     membership_free(&f.m);
 }
@@ -367,12 +367,12 @@ static void the_coordinator_assigns_and_is_told_when_it_is_done(void **state)
     assert_int_equal(next(&f), MEMBERSHIP_REST);
     assert_int_equal(f.m.change, CHANGE_TAKE);
     f.now_us += INTERVAL_US;
-    assert_int_equal(next(&f), MEMBERSHIP_HEARTBEAT); /* the application takes its time */
+    assert_int_equal(next(&f), MEMBERSHIP_HEARTBEAT); /* the application is slow */
     assert_int_equal(membership_owned(&f.m)->count, 0);
     tell(&f, 5, NULL, 0);
     carry_out(&f);
     assert_true(f.m.changed);
-    assert_int_equal(next(&f), MEMBERSHIP_HEARTBEAT); /* at once, with what is owned */
+    assert_int_equal(next(&f), MEMBERSHIP_HEARTBEAT); /* at once, with the owned partitions */
     assert_int_equal(membership_owned(&f.m)->count, 3);
     tell(&f, 5, NULL, 0);
     assert_int_equal(next(&f), MEMBERSHIP_REST);
@@ -438,7 +438,7 @@ static void a_new_subscription_is_told_at_once(void **state)
     assert_int_equal(next(&f), MEMBERSHIP_HEARTBEAT);
     assert_false(f.m.changed);
     membership_refused(&f.m, MEMBERSHIP_HEARTBEAT, PST_ERR_TRANSPORT, f.now_us);
-    assert_true(f.m.changed); /* nobody knows whether it was heard */
+    assert_true(f.m.changed); /* the coordinator may not have received it */
     membership_free(&f.m);
 }
 

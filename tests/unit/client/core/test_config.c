@@ -24,7 +24,7 @@ static void a_bad_key_or_value_is_refused_with_the_reason(void **state)
         {"compression.type", "brotli", "none,gzip,snappy,lz4,zstd"},
         {"acks", "2", "all,-1,0,1"},
         {"acks", "al", "all,-1,0,1"},
-        {"message.max.bytes", "1", "max.request.size"}, /* as kcat calls it */
+        {"message.max.bytes", "1", "max.request.size"}, /* kcat's name */
         {"queue.buffering.max.ms", "1", "linger.ms"},
         {"security.protocol", "TLS", "SASL_SSL"},
         {"sasl.mechanism", "GSSAPI2", "SCRAM-SHA-256"},
@@ -55,7 +55,7 @@ static void every_key_has_a_default_it_would_accept_itself(void **state)
     while (pst_config_describe(index++, &key, &preset, &doc)) {
         assert_int_equal(pst_config_set(config, key, preset, NULL), PST_ERR_NONE);
         assert_string_equal(pst_config_get(config, key), preset);
-        assert_true(strcmp(last, key) < 0); /* by key, so that users find it */
+        assert_true(strcmp(last, key) < 0); /* sorted, so that users can find a key */
         assert_true(strlen(doc) > 10);
         last = key;
     }

@@ -1,4 +1,4 @@
-/* Clients and names that take long to look up, or do not exist: getaddrinfo is the test's own. */
+/* Clients with host names that resolve slowly or not at all.  The test replaces getaddrinfo. */
 #include "client/include/penstock/penstock.h"
 
 #include <netdb.h>
@@ -36,7 +36,7 @@ static struct pst_client *client_of(const char *addresses)
     return client;
 }
 
-/* Asks anybody until that trouble is told. */
+/* Sends requests until the client reports this connection error. */
 static void await_trouble(struct pst_client *client, const char *words)
 {
     const struct pst_api_versions *versions;
@@ -56,7 +56,7 @@ static void a_client_ends_while_a_name_is_looked_up(void **state)
     sem_wait(&begun);
     assert_int_equal(pst_api_versions(client, -1, 300, &versions, NULL), PST_ERR_TIMED_OUT);
     assert_int_equal(sem_trywait(&begun), -1); /* further attempts wait for the same lookup */
-    pst_client_free(client);                   /* returns: nothing has let the lookup end */
+    pst_client_free(client);                   /* returns although the lookup is still blocked */
 }
 
 static void a_slow_name_does_not_hold_up_the_others(void **state)
@@ -65,7 +65,7 @@ static void a_slow_name_does_not_hold_up_the_others(void **state)
 
     (void)state;
     await_trouble(client, "missing:2: ");
-    sem_wait(&begun); /* and has not ended */
+    sem_wait(&begun); /* the lookup has started and is still blocked */
     pst_client_free(client);
 }
 

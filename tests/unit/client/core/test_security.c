@@ -1,4 +1,4 @@
-/* Clients of brokers that encrypt and want to know who is there. */
+/* Clients of brokers that use TLS and SASL. */
 #include "client/include/penstock/penstock.h"
 #include "common/bug.h"
 #include "tests/support/certificates.h"
@@ -19,12 +19,12 @@
 #include <cmocka.h>
 
 #define SHORT_LIVES 100
-#define PATIENCE_MS 60000 /* what is told at once does not take it */
+#define PATIENCE_MS 60000 /* an immediate error must not take this long */
 
 static char *authority; /* PEM */
 static struct tls_context *server, *other_server;
 
-/* settings: key, value, ..., NULL */
+/* `settings` is a list of keys and values that ends with NULL. */
 static pst_err_t make_client(uint16_t port, const char *const *settings, struct pst_client **ret,
                              struct pst_error *error)
 {
@@ -374,9 +374,10 @@ static void a_session_is_renewed_without_losing_a_request(void **state)
     pst_client_free(client);
 }
 
-/* ---- the end of a process ---- */
+/* ---- process exit ---- */
 
-/* Gives up before it is connected, and ends at once.  PORT and the milliseconds of its patience. */
+/* Gives up before it is connected and exits at once.  The arguments are the port and the timeout in
+ * milliseconds. */
 static int be_impatient(const char *port, const char *patience_ms)
 {
     static const char *const settings[] = {"security.protocol",
@@ -393,7 +394,7 @@ static int be_impatient(const char *port, const char *patience_ms)
     const struct pst_api_versions *versions;
     struct pst_client *client;
 
-    OPENSSL_init_ssl(0, NULL); /* as a program that uses OpenSSL itself: it is taken down at the end */
+    OPENSSL_init_ssl(0, NULL); /* like a program that uses OpenSSL itself, which tears it down at exit */
     if (make_client((uint16_t)atoi(port), settings, &client, NULL) != 0)
         return 1;
     if (pst_api_versions(client, -1, atoi(patience_ms), &versions, NULL) == 0)

@@ -1,4 +1,4 @@
-/* Tokens for OAUTHBEARER: made here, or asked of an identity provider that this program plays. */
+/* OAUTHBEARER tokens, created locally or requested from an identity provider that this test simulates. */
 #include "broker/security/sasl/oauth_tokens.h"
 #include "client/oauth/token_endpoint.h"
 #include "client/oauth/tokens.h"
@@ -22,7 +22,7 @@
 #define TIMEOUT_MS  60000
 #define ANSWERS_MAX 4
 
-/* ---- answers ---- */
+/* ---- HTTP responses ---- */
 
 static void answers_are_read_in_every_form(void **state)
 {
@@ -98,7 +98,7 @@ static void urls_are_taken_apart(void **state)
 
 struct provider {
     struct tls_context *tls;
-    const char *answers[ANSWERS_MAX]; /* one a connection */
+    const char *answers[ANSWERS_MAX]; /* one per connection */
     char requests[ANSWERS_MAX][TEXT_BYTES];
     int listening;
     uint16_t port;
@@ -236,7 +236,7 @@ static void an_unsecured_token_is_taken_by_a_daemon_that_allows_them(void **stat
         {STR_LITERAL("unsecuredLoginListClaim_scope"), STR_LITERAL("|a|b")},
         {STR_LITERAL("unsecuredLoginNumberClaim_n"), STR_LITERAL("5")},
         {STR_LITERAL("unsecuredLoginLifetimeSeconds"), STR_LITERAL("60")},
-        {STR_LITERAL("unsecuredValidatorRequiredScope"), STR_LITERAL("a b")}, /* the daemon's */
+        {STR_LITERAL("unsecuredValidatorRequiredScope"), STR_LITERAL("a b")}, /* for the daemon */
     };
     const struct jaas_module module = {.options = options, .option_count = 5};
     int64_t now_ms = clock_wall_ms(&real_clock);

@@ -16,7 +16,7 @@ struct fixture {
     struct identity identity;
 };
 
-/* Batches of 10 records, numbered 1.. and queued in order, for a broker that knows the producer. */
+/* Queues batches of 10 records, numbered from 1, for a broker that already knows the producer. */
 static void prepare(struct fixture *f, bool idempotent, bool serial, int queued)
 {
     memset(f, 0, sizeof *f);
@@ -39,7 +39,7 @@ static int index_of(const struct fixture *f, const struct batch *batch)
     return batch == NULL ? -1 : (int)(batch - f->batches);
 }
 
-/* Sends the next one and returns its place; -1: none may go. */
+/* Sends the next batch and returns its index, or -1 if none may be sent. */
 static int send_next(struct fixture *f)
 {
     struct batch *batch = lane_next(&f->lane, &f->identity, 0);
@@ -136,7 +136,7 @@ static void a_lost_connection_sends_everything_again_in_order_with_the_same_numb
         assert_int_equal(send_next(&f), i);
         assert_int_equal(f.batches[i].base_sequence, i * 10);
         assert_int_equal(f.batches[i].attempts, 2);
-        if (i < 3) /* a repeated batch goes alone: the next one's result is open too */
+        if (i < 3) /* a retried batch is sent alone, because the next one's result is also unknown */
             assert_int_equal(send_next(&f), -1);
         assert_int_equal(answer(&f, i, i == 0 ? KAFKA_DUPLICATE_SEQUENCE_NUMBER : PST_ERR_NONE), LANE_DONE);
     }
@@ -153,7 +153,7 @@ static void a_batch_that_comes_back_waits_for_nobody_behind_it(void **state)
     for (int i = 0; i < 3; i++)
         send_next(&f);
     assert_int_equal(answer(&f, 0, KAFKA_NOT_LEADER_OR_FOLLOWER), LANE_RETRY);
-    assert_int_equal(send_next(&f), 0); /* 1 and 2 fly, and will be refused */
+    assert_int_equal(send_next(&f), 0); /* 1 and 2 are in flight and will be rejected */
     assert_int_equal(answer(&f, 1, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER), LANE_RETRY);
     assert_int_equal(answer(&f, 2, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER), LANE_RETRY);
     assert_false(f.lane.wants_epoch);
@@ -193,9 +193,9 @@ static void a_broker_that_lost_our_state_gets_a_new_epoch_from_zero(void **state
         assert_int_equal(answer(&f, 0, codes[i]), LANE_RETRY);
         assert_true(f.lane.wants_epoch);
         assert_int_equal(f.lane.wants_new_id, codes[i] == KAFKA_INVALID_PRODUCER_EPOCH);
-        assert_int_equal(send_next(&f), -1); /* the same identity is no use */
+        assert_int_equal(send_next(&f), -1); /* it needs a new epoch */
         f.identity.epoch = 1;
-        assert_int_equal(send_next(&f), -1); /* two still fly */
+        assert_int_equal(send_next(&f), -1); /* two are still in flight */
         assert_int_equal(answer(&f, 1, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER), LANE_RETRY);
         assert_int_equal(answer(&f, 2, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER), LANE_RETRY);
         for (int k = 0; k < 5; k++) {
@@ -216,9 +216,9 @@ static void a_batch_failed_for_good_ends_the_epoch_once_the_numbered_ones_are_th
     send_next(&f);
     send_next(&f);
     assert_int_equal(answer(&f, 0, KAFKA_INVALID_RECORD), LANE_FAIL);
-    assert_int_equal(send_next(&f), -1); /* 2 has no number yet and must not get one of this epoch */
+    assert_int_equal(send_next(&f), -1); /* 2 has no sequence number and must not get one in this epoch */
     assert_int_equal(answer(&f, 1, PST_ERR_TRANSPORT), LANE_RETRY);
-    assert_int_equal(send_next(&f), 1); /* its result is open: same number */
+    assert_int_equal(send_next(&f), 1); /* its result is unknown, so it keeps its number */
     assert_int_equal(f.batches[1].base_sequence, 10);
     assert_int_equal(answer(&f, 1, PST_ERR_NONE), LANE_DONE);
     assert_int_equal(send_next(&f), -1);
@@ -270,7 +270,7 @@ static void a_batch_given_up_in_flight_makes_room_and_ends_the_epoch(void **stat
     assert_int_equal(send_next(&f), -1); /* one at a time */
     lane_drop(&f.lane, &f.batches[0]);
     assert_int_equal(send_next(&f), -1);
-    assert_true(f.lane.wants_epoch); /* it may be written yet: nobody else gets its number */
+    assert_true(f.lane.wants_epoch); /* it may still be written, so its number must not be reused */
     f.identity.epoch = 1;
     assert_int_equal(send_next(&f), 1);
     assert_int_equal(f.batches[1].base_sequence, 0);
@@ -287,7 +287,7 @@ static void another_partitions_new_epoch_is_taken_when_nothing_flies(void **stat
     f.identity.epoch = 1;
     assert_int_equal(send_next(&f), -1);
     assert_int_equal(answer(&f, 0, PST_ERR_TRANSPORT), LANE_RETRY);
-    assert_int_equal(send_next(&f), 0); /* numbered under the old one, and stays so */
+    assert_int_equal(send_next(&f), 0); /* keeps its number from the old epoch */
     assert_int_equal(f.batches[0].identity.epoch, 0);
     assert_int_equal(answer(&f, 0, PST_ERR_NONE), LANE_DONE);
     assert_int_equal(send_next(&f), 1);

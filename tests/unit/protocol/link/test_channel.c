@@ -1,4 +1,4 @@
-/* Connections as the daemon uses them: this program is linked without the rest of the client library. */
+/* Connections as the daemon uses them.  This program is linked without the client library. */
 #include "common/bug.h"
 #include "common/bytes.h"
 #include "msg/api_versions.h"
@@ -18,11 +18,12 @@
 #include <cmocka.h>
 
 #define PATIENCE_US 60000000
-#define BODY_BYTES  300 /* of an answer */
+#define BODY_BYTES  300 /* of a response */
 #define FRAME_BYTES 4096
-#define PIECE_BYTES 10 /* what a transport with a buffer gives at once: more pieces than reads in a turn */
+/* The buffering transport returns this much per read, so a response needs more reads than one turn allows. */
+#define PIECE_BYTES 10
 
-/* ---- a broker that knows two requests ---- */
+/* ---- a broker that supports two APIs ---- */
 
 struct broker {
     int listening;
@@ -42,7 +43,7 @@ static void put_versions(int16_t version, struct buf *out)
     BUG_ON(message_encode(&api_versions_response_schema, version, &response, out) != PST_OK);
 }
 
-/* The answer to anything but ApiVersions is the numbers from 0. */
+/* The response to any request except ApiVersions is the bytes 0, 1, 2, ... */
 static void answer(int fd, struct wire_reader reader)
 {
     struct request_header header;
@@ -92,7 +93,7 @@ static void broker_start(struct broker *broker)
     assert_int_equal(pthread_create(&broker->thread, NULL, serve, broker), 0);
 }
 
-/* After the connection has ended. */
+/* Call this after the connection has closed. */
 static void broker_stop(struct broker *broker)
 {
     pthread_join(broker->thread, NULL);
@@ -110,7 +111,7 @@ static struct transport begin_plain(struct channel_env *env, int fd)
     return transport_plain(fd);
 }
 
-/* Takes from the socket all there is, as TLS does. */
+/* A transport that reads everything available from the socket and buffers it, as TLS does. */
 
 struct hoard {
     size_t at, length;
@@ -168,7 +169,7 @@ static struct transport hoard_begin(struct channel_env *env, int fd)
     return (struct transport){.kind = &kind, .fd = fd, .state = calloc(1, sizeof(struct hoard))};
 }
 
-/* ---- whoever asks ---- */
+/* ---- the caller ---- */
 
 struct question {
     struct exchange exchange;
@@ -244,7 +245,7 @@ static void ignore_up(struct channel_env *env, const char *address)
     (void)address;
 }
 
-/* Whatever the kernel's default is: over loopback, bbr costs time and gains nothing. */
+/* Regardless of the kernel's default: over loopback, BBR costs time and gains nothing. */
 static void assert_unpaced(int fd)
 {
     char name[16] = "";
@@ -278,7 +279,7 @@ static void converse(struct transport (*transport)(struct channel_env *env, int 
 
     ask(&reactor, channel, 0, &question);
     assert_int_equal(question.code, LINK_ERR_NONE);
-    assert_int_equal(question.version, 3); /* the highest that both know */
+    assert_int_equal(question.version, 3); /* the highest common version */
     assert_int_equal(wire_left(&question.body), BODY_BYTES);
     for (unsigned i = 0; i < BODY_BYTES; i++)
         assert_int_equal(question.body.at[i], i & 0xff);

@@ -17,7 +17,8 @@ static struct asked {
     unsigned released;
 } asked[COUNT];
 
-/* Whoever hears of a failure asks something else, and the connection fails at once: the others end, too. */
+/* The callback of a failed request submits another, and the connection fails at once, which also fails the
+ * other requests. */
 static void ask_in_vain(struct exchange *exchange, const struct answer *answer)
 {
     assert_int_equal(answer->code, LINK_ERR_TIMED_OUT);
@@ -66,7 +67,7 @@ static void a_failed_request_ends_once_whatever_its_owner_does(void **state)
     assert_ended_once();
 }
 
-/* Whoever sends again when it is rid of a request must not overtake what it has not heard of yet. */
+/* A caller that resends from release() must not overtake requests whose failure it has not seen yet. */
 static void find_all_told(struct exchange *exchange)
 {
     for (unsigned i = 0; i < COUNT; i++)
