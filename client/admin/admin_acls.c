@@ -71,8 +71,7 @@ static bool has_known_values(const struct pst_acl *acl)
 
 static pst_err_t refuse_acl(size_t index, struct pst_error *error)
 {
-    return error_set(error, PST_ERR_INVALID_ARGUMENT,
-                     "access control entry %zu has a value that does not exist, or lacks one", index);
+    return error_set(error, PST_ERR_INVALID_ARGUMENT, "ACL %zu has a missing or invalid field", index);
 }
 
 static int compare_acls_found(const void *a, const void *b)
@@ -239,7 +238,7 @@ pst_err_t pst_create_acls(struct pst_client *client, struct pst_new_acl *acls, s
             outcome_set(&acls[i].outcome, answer->results[i].error_code, answer->results[i].error_message);
         else
             outcome_set(&acls[i].outcome, PST_ERR_BAD_RESPONSE,
-                        STR_LITERAL("the answer does not mention it"));
+                        STR_LITERAL("the response does not include this item"));
     reply_free(&reply);
     return PST_ERR_NONE;
 }
@@ -306,7 +305,7 @@ static pst_err_t take_deletions(const struct delete_acls_response *answer, size_
     bool copied = true;
 
     if (answer->filter_results_count < 0 || (size_t)answer->filter_results_count != count)
-        return error_set(error, PST_ERR_BAD_RESPONSE, "the answer does not mention every filter");
+        return error_set(error, PST_ERR_BAD_RESPONSE, "the response does not include every filter");
     result = result_new(sizeof *result, &arena);
     if (result != NULL)
         deletions = arena_array(arena, count, sizeof *deletions);

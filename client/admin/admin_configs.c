@@ -106,7 +106,7 @@ static bool take_resource(struct arena *arena, struct pst_resource_configs *to,
         return to->text != NULL && copy_values(arena, to, from);
     }
     to->code = PST_ERR_BAD_RESPONSE;
-    to->text = "the answer does not mention it";
+    to->text = "the response does not include this item";
     return true;
 }
 
@@ -236,7 +236,8 @@ static bool fill_alter(struct arena *arena, struct incremental_alter_configs_req
 static void take_alter(struct pst_resource_changes *resource,
                        const struct incremental_alter_configs_response *answer)
 {
-    outcome_set(&resource->outcome, PST_ERR_BAD_RESPONSE, STR_LITERAL("the answer does not mention it"));
+    outcome_set(&resource->outcome, PST_ERR_BAD_RESPONSE,
+                STR_LITERAL("the response does not include this item"));
     for (int32_t i = 0; i < answer->responses_count; i++)
         if (answer->responses[i].resource_type == resource->type &&
             str_equal_text(answer->responses[i].resource_name, resource->name))
@@ -283,9 +284,10 @@ static pst_err_t check_resource_changes(const struct pst_resource_changes *resou
     int32_t broker;
 
     if (resource->name == NULL || (resource->changes == NULL && resource->change_count > 0))
-        return error_set(error, PST_ERR_INVALID_ARGUMENT, "resource %zu is not complete", index);
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "resource %zu lacks its name or its changes",
+                         index);
     if (!parse_home(resource->type, resource->name, &broker))
-        return error_set(error, PST_ERR_INVALID_ARGUMENT, "\"%.100s\" is no broker id", resource->name);
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "\"%.100s\" is not a broker id", resource->name);
     for (size_t i = 0; i < resource->change_count; i++)
         if (resource->changes[i].name == NULL)
             return error_set(error, PST_ERR_INVALID_ARGUMENT, "a change of resource %zu has no name", index);

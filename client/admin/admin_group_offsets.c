@@ -180,7 +180,8 @@ pst_err_t pst_alter_group_offsets(struct pst_client *client, const char *group_i
         return code;
     for (size_t i = 0; i < count; i++)
         if (commits[i].topic == NULL || commits[i].partition < 0 || commits[i].offset < 0)
-            return error_set(error, PST_ERR_INVALID_ARGUMENT, "commit %zu is not valid", i);
+            return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                             "commit %zu has an invalid topic, partition or offset", i);
     arena = arena_new(SIZE_MAX / 2);
     message_init(&offset_commit_request_schema, &request);
     if (arena == NULL || !offset_commit_fill(&request, arena, &identity, commits, count)) {
@@ -238,7 +239,7 @@ static void take_removals(const struct offset_delete_response *response, struct 
 {
     for (size_t i = 0; i < count; i++) {
         outcome_set(&removals[i].outcome, PST_ERR_BAD_RESPONSE,
-                    STR_LITERAL("the answer does not mention it"));
+                    STR_LITERAL("the response does not include this item"));
         for (int32_t t = 0; t < response->topics_count; t++)
             for (int32_t p = 0; p < response->topics[t].partitions_count; p++)
                 if (response->topics[t].partitions[p].partition_index == removals[i].partition &&
@@ -268,7 +269,8 @@ pst_err_t pst_delete_group_offsets(struct pst_client *client, const char *group_
         return code;
     for (size_t i = 0; i < count; i++)
         if (removals[i].topic == NULL || removals[i].partition < 0)
-            return error_set(error, PST_ERR_INVALID_ARGUMENT, "removal %zu names no partition", i);
+            return error_set(error, PST_ERR_INVALID_ARGUMENT, "removal %zu has an invalid topic or partition",
+                             i);
     arena = arena_new(SIZE_MAX / 2);
     message_init(&offset_delete_request_schema, &request);
     for (size_t i = 0; i < count && code == PST_ERR_NONE; i++)

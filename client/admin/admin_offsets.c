@@ -139,7 +139,8 @@ pst_err_t pst_list_offsets(struct pst_client *client, struct pst_offset_query *q
     for (size_t i = 0; i < count; i++)
         if (!name_is_valid(queries[i].topic, queries[i].partition) ||
             queries[i].timestamp_ms < PST_TIME_MAX_TIMESTAMP)
-            return error_set(error, PST_ERR_INVALID_ARGUMENT, "query %zu is not valid", i);
+            return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                             "query %zu has an invalid topic, partition or timestamp", i);
     deadline_us = call_deadline_us(client, timeout_ms);
     while (from < count) {
         int64_t left_ms = (deadline_us - client_now_us(client)) / 1000;
@@ -245,7 +246,8 @@ pst_err_t pst_delete_records(struct pst_client *client, struct pst_record_deleti
     for (size_t i = 0; i < count; i++) {
         if (!name_is_valid(deletions[i].topic, deletions[i].partition)) {
             free(items);
-            return error_set(error, PST_ERR_INVALID_ARGUMENT, "deletion %zu names no partition", i);
+            return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                             "deletion %zu has an invalid topic or partition", i);
         }
         items[i] =
             (struct leader_item){deletions[i].topic, deletions[i].partition, &deletions[i].outcome, true, -1};
@@ -369,7 +371,8 @@ pst_err_t pst_describe_producers(struct pst_client *client, const struct pst_par
         partitions[i].topic = arena_str_dup(arena, str_of(names[i].topic));
         partitions[i].partition = names[i].partition;
         if (!name_is_valid(partitions[i].topic, partitions[i].partition))
-            code = error_set(error, PST_ERR_INVALID_ARGUMENT, "item %zu names no partition", i);
+            code =
+                error_set(error, PST_ERR_INVALID_ARGUMENT, "item %zu has an invalid topic or partition", i);
     }
     if (code == PST_ERR_NONE)
         code = ask_producers(client, partitions, count, arena, timeout_ms, error);

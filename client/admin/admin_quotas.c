@@ -212,7 +212,8 @@ static bool is_of_entity(const struct alter_client_quotas_response_entry_data *e
 static void take_quota_outcome(struct pst_quota_changes *changes,
                                const struct alter_client_quotas_response *answer)
 {
-    outcome_set(&changes->outcome, PST_ERR_BAD_RESPONSE, STR_LITERAL("the answer does not mention it"));
+    outcome_set(&changes->outcome, PST_ERR_BAD_RESPONSE,
+                STR_LITERAL("the response does not include this item"));
     for (int32_t i = 0; i < answer->entries_count; i++)
         if (is_of_entity(&answer->entries[i], &changes->entity))
             outcome_set(&changes->outcome, answer->entries[i].error_code, answer->entries[i].error_message);
@@ -225,7 +226,8 @@ static pst_err_t check_quota_changes(const struct pst_quota_changes *entities, s
         const struct pst_quota_entity *entity = &entities[i].entity;
 
         if (entity->user == NULL && entity->client_id == NULL && entity->ip == NULL)
-            return error_set(error, PST_ERR_INVALID_ARGUMENT, "quota %zu is nobody's", i);
+            return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                             "quota %zu needs a user, a client id or an IP address", i);
         if (entities[i].changes == NULL && entities[i].change_count > 0)
             return error_set(error, PST_ERR_INVALID_ARGUMENT, "quota %zu has no changes", i);
         for (size_t k = 0; k < entities[i].change_count; k++)

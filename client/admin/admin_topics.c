@@ -42,7 +42,7 @@ static pst_err_t send_to_controller(struct pst_client *client, const struct call
             return code;
         reply_free(ret);
         cluster_refresh(&client->cluster);
-        code = call_pause(client, attempt, call->deadline_us, "the controller is moving", error);
+        code = call_pause(client, attempt, call->deadline_us, "the controller is changing", error);
         if (code != PST_ERR_NONE)
             return code;
     }
@@ -166,7 +166,8 @@ static void take_create(struct pst_new_topic *topics, size_t count,
                         const struct create_topics_response *answer)
 {
     for (size_t i = 0; i < count; i++) {
-        outcome_set(&topics[i].outcome, PST_ERR_BAD_RESPONSE, STR_LITERAL("the answer does not mention it"));
+        outcome_set(&topics[i].outcome, PST_ERR_BAD_RESPONSE,
+                    STR_LITERAL("the response does not include this item"));
         memset(topics[i].topic_id, 0, sizeof topics[i].topic_id);
         for (int32_t k = 0; k < answer->topics_count; k++) {
             const struct create_topics_response_creatable_topic_result *from = &answer->topics[k];
@@ -247,7 +248,8 @@ static void take_delete(struct pst_topic_removal *topics, size_t count,
                         const struct delete_topics_response *answer)
 {
     for (size_t i = 0; i < count; i++) {
-        outcome_set(&topics[i].outcome, PST_ERR_BAD_RESPONSE, STR_LITERAL("the answer does not mention it"));
+        outcome_set(&topics[i].outcome, PST_ERR_BAD_RESPONSE,
+                    STR_LITERAL("the response does not include this item"));
         for (int32_t k = 0; k < answer->responses_count; k++)
             if (str_equal_text(answer->responses[k].name, topics[i].name))
                 outcome_set(&topics[i].outcome, answer->responses[k].error_code,
@@ -354,7 +356,8 @@ pst_err_t pst_create_partitions(struct pst_client *client, struct pst_more_parti
         return code;
     answer = reply.message;
     for (size_t i = 0; i < count; i++) {
-        outcome_set(&topics[i].outcome, PST_ERR_BAD_RESPONSE, STR_LITERAL("the answer does not mention it"));
+        outcome_set(&topics[i].outcome, PST_ERR_BAD_RESPONSE,
+                    STR_LITERAL("the response does not include this item"));
         for (int32_t k = 0; k < answer->results_count; k++)
             if (str_equal_text(answer->results[k].name, topics[i].topic))
                 outcome_set(&topics[i].outcome, answer->results[k].error_code,

@@ -191,7 +191,8 @@ static bool fill_changes(struct alter_user_scram_credentials_request *request, s
 static void take_user_outcome(struct pst_password_change *change,
                               const struct alter_user_scram_credentials_response *answer)
 {
-    outcome_set(&change->outcome, PST_ERR_BAD_RESPONSE, STR_LITERAL("the answer does not mention it"));
+    outcome_set(&change->outcome, PST_ERR_BAD_RESPONSE,
+                STR_LITERAL("the response does not include this item"));
     for (int32_t i = 0; i < answer->results_count; i++)
         if (str_equal_text(answer->results[i].user, change->user))
             outcome_set(&change->outcome, answer->results[i].error_code, answer->results[i].error_message);

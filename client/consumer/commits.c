@@ -225,11 +225,12 @@ int64_t enrolment_pump_commits(struct enrolment *enrolment, int64_t now_us)
             continue;
         if (standing_of(enrolment, committing) == HAS_LOST_IT) {
             settle_all(enrolment, committing, KAFKA_UNKNOWN_MEMBER_ID,
-                       "the consumer has lost its place in the group, and others may have its partitions");
+                       "the consumer is no longer a group member, and other members may own its partitions");
             continue;
         }
         if (now_us >= committing->deadline_us) {
-            settle_all(enrolment, committing, PST_ERR_TIMED_OUT, "no coordinator took the commit in time");
+            settle_all(enrolment, committing, PST_ERR_TIMED_OUT,
+                       "the commit timed out waiting for the group coordinator");
             continue;
         }
         if (standing_of(enrolment, committing) == WILL_JOIN)

@@ -148,7 +148,7 @@ static pst_err_t open_chunk_batch(struct pst_consumer *consumer, struct chunk *c
         uint32_t size;
 
         if (record_batch_size(at, left, &size) != PST_OK || size > left)
-            return corrupt(chunk, "has an impossible length", error);
+            return corrupt(chunk, "has an invalid length", error);
         status = record_batch_read_header(at, size, &chunk->batch);
         if (status != PST_OK)
             return corrupt(chunk,

@@ -215,7 +215,8 @@ static pst_err_t check_commits(const struct pst_commit *commits, size_t count, s
 {
     for (size_t i = 0; i < count; i++)
         if (commits[i].topic == NULL || commits[i].partition < 0 || commits[i].offset < 0)
-            return error_set(error, PST_ERR_INVALID_ARGUMENT, "commit %zu is not valid", i);
+            return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                             "commit %zu has an invalid topic, partition or offset", i);
     return PST_ERR_NONE;
 }
 
@@ -439,7 +440,7 @@ static pst_err_t subscribe(struct pst_consumer *consumer, struct subscribing *su
 {
     if (consumer->in_callback || (!consumer->subscribed && !list_is_empty(&consumer->cursors)))
         return error_set(error, PST_ERR_INVALID_ARGUMENT,
-                         "partitions are assigned by pst_consumer_assign, or this is a callback");
+                         "cannot subscribe after pst_consumer_assign or from a rebalance callback");
     consumer_leave_poll(consumer); /* max.poll.interval.ms also limits the time to the first poll */
     subscribing->enrolment = consumer->enrolment;
     reactor_run(&consumer->client->reactor, enrolment_subscribe, subscribing);
@@ -505,7 +506,8 @@ pst_err_t pst_consumer_close(struct pst_consumer *consumer, int64_t timeout_ms, 
     pst_err_t code;
 
     if (consumer == NULL || consumer->in_callback)
-        return error_set(error, PST_ERR_INVALID_ARGUMENT, "no consumer, or inside its callback");
+        return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                         "the consumer is NULL, or the call comes from its rebalance callback");
     if (consumer->closed)
         return PST_ERR_NONE;
     code = client_check(consumer->client, error);
@@ -526,8 +528,8 @@ pst_err_t pst_consumer_close(struct pst_consumer *consumer, int64_t timeout_ms, 
     consumer->closed = true;
     return left ? PST_ERR_NONE
                 : error_set(error, PST_ERR_TIMED_OUT,
-                            "the coordinator did not hear of it in time; the "
-                            "session's end will tell it");
+                            "timed out leaving the group; the coordinator removes the member when its "
+                            "session expires");
 }
 
 /* ---- queries ---- */

@@ -32,11 +32,13 @@ pst_err_t pst_consumer_assign(struct pst_consumer *consumer, const struct pst_as
     if (code != PST_ERR_NONE)
         return code;
     if (consumer->subscribed || consumer->in_callback)
-        return error_set(error, PST_ERR_INVALID_ARGUMENT, "the group assigns this consumer's partitions");
+        return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                         "cannot assign partitions while subscribed or from a rebalance callback");
     for (size_t i = 0; i < count; i++)
         if (assignments[i].topic == NULL || assignments[i].topic[0] == '\0' || assignments[i].partition < 0 ||
             !offset_is_sane(consumer, assignments[i].offset))
-            return error_set(error, PST_ERR_INVALID_ARGUMENT, "assignment %zu is not valid", i);
+            return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                             "assignment %zu has an invalid topic, partition or offset", i);
     consumer_drop_kept(consumer);
     if (count > 0)
         consumer->is_enrolled = false;
@@ -109,7 +111,7 @@ pst_err_t pst_consumer_seek(struct pst_consumer *consumer, const char *topic, in
                             int64_t offset, struct pst_error *error)
 {
     if (consumer != NULL && !offset_is_sane(consumer, offset))
-        return error_set(error, PST_ERR_INVALID_ARGUMENT, "%lld is no offset", (long long)offset);
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "%lld is not a valid offset", (long long)offset);
     return move_to(consumer, topic, partition, offset, -1, error);
 }
 
@@ -117,7 +119,8 @@ pst_err_t pst_consumer_seek_time(struct pst_consumer *consumer, const char *topi
                                  int64_t timestamp_ms, struct pst_error *error)
 {
     if (timestamp_ms < 0)
-        return error_set(error, PST_ERR_INVALID_ARGUMENT, "%lld is no timestamp", (long long)timestamp_ms);
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "%lld is not a valid timestamp",
+                         (long long)timestamp_ms);
     return move_to(consumer, topic, partition, PST_OFFSET_BEGINNING, timestamp_ms, error);
 }
 
@@ -154,7 +157,8 @@ pst_err_t pst_consumer_bounds(struct pst_consumer *consumer, const char *topic, 
     stable = cursor->stable;
     pthread_mutex_unlock(&consumer->lock);
     if (high == NO_OFFSET)
-        return error_set(error, PST_ERR_NO_OFFSET, "%.100s-%d: nothing was fetched yet", topic, partition);
+        return error_set(error, PST_ERR_NO_OFFSET, "%.100s-%d: nothing has been fetched yet", topic,
+                         partition);
     if (ret_low != NULL)
         *ret_low = low;
     if (ret_high != NULL)

@@ -298,7 +298,7 @@ static pst_err_t read_strategies(struct enrolment *enrolment, struct pst_error *
     }
     return enrolment->offered_count > 0
                ? PST_ERR_NONE
-               : error_set(error, PST_ERR_INVALID_CONFIG, "partition.assignment.strategy names none");
+               : error_set(error, PST_ERR_INVALID_CONFIG, "partition.assignment.strategy is empty");
 }
 
 static void init_membership(struct enrolment *enrolment)

@@ -165,7 +165,7 @@ static void take_sync(struct member_request *request, const void *response)
         enrolment_refused(enrolment, request->step, synced->error_code, str_null());
     else if (!read_assignment(enrolment, synced->assignment, &assigned))
         enrolment_refused(enrolment, request->step, PST_ERR_BAD_RESPONSE,
-                          STR_LITERAL("the assignment cannot be read"));
+                          STR_LITERAL("the assignment cannot be decoded"));
     else
         membership_synced(&enrolment->membership, &assigned, client_now_us(enrolment->client));
     partition_list_free(&assigned);

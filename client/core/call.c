@@ -155,7 +155,7 @@ static pst_err_t decode_reply(struct sync_call *sync, const struct call *call, s
     }
     if (message_decode(call->response_schema, reply.version, &reader, reply.arena, reply.message) != PST_OK) {
         reply_free(&reply);
-        return error_set(error, PST_ERR_BAD_RESPONSE, "%s: the %s answer cannot be read", sync->address,
+        return error_set(error, PST_ERR_BAD_RESPONSE, "%s: the %s response cannot be decoded", sync->address,
                          api_find(call->api_key)->name);
     }
     *ret = reply;
@@ -226,7 +226,7 @@ pst_err_t call_pause(struct pst_client *client, unsigned attempt, int64_t deadli
         return error_set(error, PST_ERR_TIMED_OUT, "timed out: %s", what);
     if (strncmp(trouble, what, strlen(what)) == 0)
         return error_set(error, PST_ERR_TIMED_OUT, "timed out: %s", trouble);
-    return error_set(error, PST_ERR_TIMED_OUT, "timed out: %.80s; last trouble: %s", what, trouble);
+    return error_set(error, PST_ERR_TIMED_OUT, "timed out: %.80s; last error: %s", what, trouble);
 }
 
 pst_err_t call_send(struct pst_client *client, const struct call *call, struct reply *ret,

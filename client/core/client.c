@@ -33,7 +33,7 @@ pst_err_t client_check(const struct pst_client *client, struct pst_error *error)
         return PST_ERR_NONE;
     return error_set(
         error, PST_ERR_CLOSED,
-        "the client was made before fork(), and its threads are in the other process: make a new one");
+        "the client was created before fork() and has no threads in this process: create a new client");
 }
 
 static struct link_settings link_settings_of(const struct pst_config *config)

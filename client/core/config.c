@@ -141,7 +141,7 @@ static pst_err_t check_addresses(const struct option *option, const char *value,
     }
     return any || value[0] == '\0'
                ? PST_ERR_NONE
-               : error_set(error, PST_ERR_INVALID_CONFIG, "%s=%s names nobody", option->key, value);
+               : error_set(error, PST_ERR_INVALID_CONFIG, "%s=%s contains no address", option->key, value);
 }
 
 /* *ret_text is the value, spelled as in options.def if it is one of the choices. */
@@ -230,10 +230,10 @@ pst_err_t pst_config_set(struct pst_config *config, const char *key, const char 
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "config, key and value must be given");
     index = find_client_option(key);
     if (index < 0 && nearest_key(key) == NULL)
-        return error_set(error, PST_ERR_INVALID_CONFIG, "no configuration key \"%s\"", key);
+        return error_set(error, PST_ERR_INVALID_CONFIG, "unknown configuration key \"%s\"", key);
     if (index < 0)
-        return error_set(error, PST_ERR_INVALID_CONFIG, "no configuration key \"%s\"; the nearest is %s", key,
-                         nearest_key(key));
+        return error_set(error, PST_ERR_INVALID_CONFIG, "unknown configuration key \"%s\"; did you mean %s?",
+                         key, nearest_key(key));
     code = parse_value(&options[index], value, &number, &written, error);
     if (code != PST_ERR_NONE)
         return code;

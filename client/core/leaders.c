@@ -59,7 +59,7 @@ static pst_err_t do_node(struct pst_client *client, struct leader_work *work, st
     if (code == PST_ERR_NONE) {
         for (size_t i = 0; i < count; i++)
             outcome_set(items[chosen[i]].outcome, PST_ERR_BAD_RESPONSE,
-                        STR_LITERAL("the answer does not mention it"));
+                        STR_LITERAL("the response does not include this item"));
         work->take(reply.message, reply.version, items, chosen, count, work->arg);
         for (size_t i = 0; i < count; i++) {
             struct leader_item *item = &items[chosen[i]];

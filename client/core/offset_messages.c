@@ -44,7 +44,8 @@ void offset_commit_take(const struct offset_commit_response *response, struct ps
     size_t hint = 0;
 
     for (size_t i = 0; i < count; i++)
-        outcome_set(&commits[i].outcome, PST_ERR_BAD_RESPONSE, STR_LITERAL("the answer does not mention it"));
+        outcome_set(&commits[i].outcome, PST_ERR_BAD_RESPONSE,
+                    STR_LITERAL("the response does not include this item"));
     for (int32_t t = 0; t < response->topics_count; t++)
         for (int32_t p = 0; p < response->topics[t].partitions_count; p++)
             for (size_t tried = 0; tried < count; tried++) { /* usually in the request's order */

@@ -132,10 +132,10 @@ static pst_err_t pick_keys(const struct pst_config *config, struct tls_picks *pi
         return code;
     }
     if (picks->certificate == OPTION_NONE)
-        return error_set(error, PST_ERR_INVALID_CONFIG, "%s needs ssl.certificate.location beside it",
+        return error_set(error, PST_ERR_INVALID_CONFIG, "%s needs ssl.certificate.location as well",
                          config_key(picks->key));
     if (picks->key == OPTION_NONE)
-        return error_set(error, PST_ERR_INVALID_CONFIG, "%s needs ssl.key.location beside it",
+        return error_set(error, PST_ERR_INVALID_CONFIG, "%s needs ssl.key.location as well",
                          config_key(picks->certificate));
     code = read_pem(config, picks->certificate, &picks->certificate_text, error);
     if (code == PST_ERR_NONE)
@@ -228,7 +228,7 @@ static pst_err_t read_java_user(const struct pst_config *config, struct arena *a
         return code;
     if (!str_equal_text(module.class_name, modules[0]) && !str_equal_text(module.class_name, modules[1]))
         return error_set(error, PST_ERR_INVALID_CONFIG,
-                         "sasl.jaas.config: %.*s does not fit sasl.mechanism=%s: take %s or %s",
+                         "sasl.jaas.config: %.*s does not match sasl.mechanism=%s: use %s or %s",
                          STR_FORMAT(module.class_name), config->text[OPTION_MECHANISM], modules[0],
                          modules[1]);
     ret->name = arena_str_dup(arena, jaas_option(&module, "username"));
@@ -269,13 +269,14 @@ static pst_err_t check_login_settings(const struct pst_config *config, struct ps
     if (config->number[OPTION_MECHANISM] == 0)
         return error_set(error, PST_ERR_INVALID_CONFIG,
                          "security.protocol=%s needs sasl.mechanism: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or "
-                         "OAUTHBEARER (GSSAPI, Kafka's default, is not spoken here)",
+                         "OAUTHBEARER (GSSAPI, Kafka's default, is not supported)",
                          config->text[OPTION_SECURITY_PROTOCOL]);
     if (callback_class[0] != '\0' &&
         (name == NULL || strcmp(name + 1, "OAuthBearerLoginCallbackHandler") != 0))
-        return error_set(error, PST_ERR_INVALID_CONFIG,
-                         "sasl.login.callback.handler.class: %.100s is a Java class, which cannot run here",
-                         callback_class);
+        return error_set(
+            error, PST_ERR_INVALID_CONFIG,
+            "sasl.login.callback.handler.class: %.100s is a Java class, which this client cannot run",
+            callback_class);
     return PST_ERR_NONE;
 }
 
@@ -321,14 +322,14 @@ static pst_err_t check_protocol_given(const struct pst_config *config, struct ps
         if (!config->given[id] || config->text[id][0] == '\0')
             continue;
         if (has_prefix(key, "sasl."))
-            return error_set(
-                error, PST_ERR_INVALID_CONFIG,
-                "%s is set, and security.protocol is not: make it SASL_SSL, or SASL_PLAINTEXT where "
-                "the broker does not encrypt",
-                key);
+            return error_set(error, PST_ERR_INVALID_CONFIG,
+                             "%s is set, but security.protocol is not: set it to SASL_SSL, or to "
+                             "SASL_PLAINTEXT if the listener does not use TLS",
+                             key);
         if (has_prefix(key, "ssl."))
             return error_set(error, PST_ERR_INVALID_CONFIG,
-                             "%s is set, and security.protocol is not: make it SSL, or SASL_SSL to log in",
+                             "%s is set, but security.protocol is not: set it to SSL, or to SASL_SSL for "
+                             "SASL authentication",
                              key);
     }
     return PST_ERR_NONE;

@@ -28,8 +28,8 @@ static pst_err_t add_extension(struct buf *out, const char *key, struct str name
     if (!is_bearer_extension(name, value))
         return error_set(
             error, PST_ERR_INVALID_CONFIG,
-            "%s: extension \"%.*s\" needs a name of letters, which is not auth, and a printable value", key,
-            STR_FORMAT(name));
+            "%s: extension \"%.*s\" needs a printable value and a name that has only letters and is not auth",
+            key, STR_FORMAT(name));
     buf_printf(out, "%.*s=%.*s\001", STR_FORMAT(name), STR_FORMAT(value));
     return PST_ERR_NONE;
 }

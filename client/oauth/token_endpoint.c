@@ -148,13 +148,13 @@ static enum pst_status judge_answer(struct endpoint *endpoint, int code, struct 
         keep_token(endpoint, &answer);
         return endpoint->token.status;
     }
-    buf_printf(reason, "%s answers %d", endpoint->url.authority, code);
+    buf_printf(reason, "%s returned HTTP %d", endpoint->url.authority, code);
     if (readable && answer.error.length > 0)
         buf_printf(reason, ": %.*s", STR_FORMAT(answer.error));
     if (readable && answer.error_description.length > 0)
         buf_printf(reason, ": %.*s", STR_FORMAT(answer.error_description));
     if (code / 100 == 2)
-        buf_append_text(reason, " and no access_token");
+        buf_append_text(reason, " without an access_token");
     return code / 100 == 5 || code == 408 || code == 429 ? PST_IO : PST_DENIED;
 }
 

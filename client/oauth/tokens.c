@@ -218,7 +218,7 @@ enum pst_status token_unsecured(const struct jaas_module *module, struct token_s
     buf_init(&unsecured->claims, TOKEN_BYTES_MAX);
     for (size_t i = 0; i < module->option_count && status == PST_OK; i++)
         if (!add_claim(unsecured, &module->options[i])) {
-            buf_printf(reason, "%.*s has no valid value", STR_FORMAT(module->options[i].name));
+            buf_printf(reason, "%.*s has an invalid value", STR_FORMAT(module->options[i].name));
             status = PST_INVALID;
         }
     if (status == PST_OK)

@@ -187,7 +187,7 @@ static pst_err_t await_partitions(struct pst_producer *producer, struct outlet *
         memcpy(trouble, cluster->trouble, sizeof trouble);
         pthread_mutex_unlock(&cluster->lock);
         return error_set(error, PST_ERR_TIMED_OUT, "no metadata for topic %.100s within max.block.ms%s%.100s",
-                         outlet->name, trouble[0] != '\0' ? "; last trouble: " : "", trouble);
+                         outlet->name, trouble[0] != '\0' ? "; last error: " : "", trouble);
     }
     return PST_ERR_NONE;
 }
@@ -274,7 +274,7 @@ static pst_err_t check_record(const struct pst_producer *producer, const struct 
         (record->timestamp_ms < PST_TIMESTAMP_NOW && record->timestamp_ms != PST_TIMESTAMP_EPOCH))
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "partition or timestamp is negative");
     if (record->header_count > RECORD_HEADERS_MAX || (record->headers == NULL && record->header_count > 0))
-        return error_set(error, PST_ERR_INVALID_ARGUMENT, "headers are missing or too many");
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "headers is NULL or header_count is too large");
     if (record->key_bytes > INT32_MAX || record->value_bytes > INT32_MAX)
         bytes = SIZE_MAX / 2;
     for (size_t i = 0; i < record->header_count; i++) {
@@ -286,12 +286,13 @@ static pst_err_t check_record(const struct pst_producer *producer, const struct 
             bytes += HEADER_OVERHEAD_BYTES + record->headers[i].key_bytes + record->headers[i].value_bytes;
     }
     if (bytes + RECORD_BATCH_HEADER_BYTES > largest)
-        return error_set(error, PST_ERR_MESSAGE_TOO_LARGE,
-                         "the record can take %zu bytes with the frame around it, max.request.size is %zu",
-                         bytes + RECORD_BATCH_HEADER_BYTES, largest);
+        return error_set(
+            error, PST_ERR_MESSAGE_TOO_LARGE,
+            "the record needs up to %zu bytes with its batch overhead, but max.request.size is %zu",
+            bytes + RECORD_BATCH_HEADER_BYTES, largest);
     if (bytes > (size_t)client_option(producer->client, OPTION_BUFFER_MEMORY))
         return error_set(error, PST_ERR_MESSAGE_TOO_LARGE,
-                         "a record of %zu bytes is over buffer.memory (%lld)", bytes,
+                         "a record of %zu bytes exceeds buffer.memory (%lld)", bytes,
                          (long long)client_option(producer->client, OPTION_BUFFER_MEMORY));
     *ret_bytes = bytes + (producer->on_delivery != NULL ? sizeof(struct batch_tag) : 0);
     return PST_ERR_NONE;
@@ -313,7 +314,8 @@ static pst_err_t await_room(struct pst_producer *producer, size_t bytes, int64_t
         waited = producer_wait_progress(producer, deadline_us);
         producer->room_waiters--;
         if (!waited)
-            return error_set(error, PST_ERR_QUEUE_FULL, "%zu of %zu bytes of buffer.memory wait for delivery",
+            return error_set(error, PST_ERR_QUEUE_FULL,
+                             "%zu of %zu bytes of buffer.memory are waiting for delivery",
                              producer->buffered_bytes, most);
     }
     return PST_ERR_NONE;
@@ -478,7 +480,7 @@ pst_err_t pst_produce_wait(struct pst_producer *producer, const struct pst_recor
     if (producer == NULL || record == NULL)
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "producer and record must be given");
     if (reactor_is_here(&producer->client->reactor))
-        return error_set(error, PST_ERR_INVALID_ARGUMENT, "a callback must not wait");
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "a delivery callback must not block");
     code = take_record(producer, record, NULL, &waiter, error);
     if (code != PST_ERR_NONE)
         return code;
@@ -515,8 +517,9 @@ pst_err_t pst_producer_flush(struct pst_producer *producer, int64_t timeout_ms, 
     pst_err_t code;
 
     if (producer == NULL || reactor_is_here(&producer->client->reactor))
-        return error_set(error, PST_ERR_INVALID_ARGUMENT,
-                         "there is no producer, or a callback must not wait");
+        return error_set(
+            error, PST_ERR_INVALID_ARGUMENT,
+            "the producer is NULL, or the call comes from a delivery callback, which must not block");
     code = client_check(producer->client, error);
     if (code != PST_ERR_NONE)
         return code;
@@ -525,7 +528,7 @@ pst_err_t pst_producer_flush(struct pst_producer *producer, int64_t timeout_ms, 
     below = producer_hurry(producer);
     while (has_batch_below(producer, below)) {
         if (!producer_wait_progress(producer, deadline_us)) {
-            code = error_set(error, PST_ERR_TIMED_OUT, "%zu bytes still wait for delivery",
+            code = error_set(error, PST_ERR_TIMED_OUT, "%zu bytes are still waiting for delivery",
                              producer->buffered_bytes);
             break;
         }

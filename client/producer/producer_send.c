@@ -77,7 +77,8 @@ static void serve_wishes(struct pst_producer *producer, struct lane *lane)
         return;
     if (producer_is_transactional(producer)) { /* only the coordinator can bump the epoch */
         producer->transaction.has_lost = true;
-        transaction_fail(producer, KAFKA_UNKNOWN_PRODUCER_ID, "the broker has lost count of the records");
+        transaction_fail(producer, KAFKA_UNKNOWN_PRODUCER_ID,
+                         "the broker has lost the producer's sequence numbers");
     } else if (lane->identity.producer_id != producer->identity.producer_id ||
                lane->identity.epoch != producer->identity.epoch) {
         /* the producer already has a new id or epoch */
@@ -304,7 +305,7 @@ static void take_produce_answer(struct sending *sending, const struct produce_re
             batch_answered(sending->producer, batch, &result, part);
         }
     }
-    all_answered(sending, PST_ERR_TRANSPORT, "the answer does not mention the partition");
+    all_answered(sending, PST_ERR_TRANSPORT, "the response does not include the partition");
 }
 
 static void produce_done(struct exchange *exchange, const struct answer *answer)
@@ -327,7 +328,7 @@ static void produce_done(struct exchange *exchange, const struct answer *answer)
         message_decode(&produce_response_schema, answer->version, &reader, arena, &response) == PST_OK)
         take_produce_answer(sending, &response, answer->version);
     else
-        all_answered(sending, PST_ERR_TRANSPORT, "the broker's answer cannot be read");
+        all_answered(sending, PST_ERR_TRANSPORT, "the broker's response cannot be decoded");
     arena_free(arena);
 }
 
@@ -570,7 +571,7 @@ static void expire_batches(struct pst_producer *producer)
         const char *obstacle = obstacle_of(producer, late);
 
         snprintf(text, sizeof text, "%s%s%.170s", pst_err_text(result.code),
-                 obstacle[0] == '\0' ? "" : "; last trouble: ", obstacle);
+                 obstacle[0] == '\0' ? "" : "; last error: ", obstacle);
         producer_batch_finish(producer, late, &result);
     }
 }
@@ -643,7 +644,7 @@ static void abandon_sendings(struct pst_producer *producer)
             channel_withdraw(sending->channel, &sending->exchange);
         else
             channel_break(sending->channel, PST_ERR_TRANSPORT,
-                          "a producer was closed with records under way");
+                          "a producer was closed with records in flight");
     }
 }
 

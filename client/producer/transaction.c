@@ -93,12 +93,12 @@ static pst_err_t refuse_txn_call(const struct pst_producer *producer, struct pst
 {
     static const char *const texts[] = {
         [TRANSACTIONS_NONE] = "transactional.id is not set",
-        [TRANSACTIONS_UNREADY] = "pst_transactions_init has to come first",
+        [TRANSACTIONS_UNREADY] = "call pst_transactions_init first",
         [TRANSACTION_READY] = "no transaction has begun",
         [TRANSACTION_OPEN] = "a transaction is open",
         [TRANSACTION_FLUSHING] = "the transaction is being committed",
-        [TRANSACTION_COMMITTING] = "the transaction is being committed: try that again",
-        [TRANSACTION_ABORTING] = "the transaction is being aborted: try that again",
+        [TRANSACTION_COMMITTING] = "the transaction is being committed: retry the commit",
+        [TRANSACTION_ABORTING] = "the transaction is being aborted: retry the abort",
     };
 
     if (producer->fatal != PST_ERR_NONE)
@@ -151,8 +151,9 @@ static pst_err_t enter_txn_call(struct pst_producer *producer, unsigned from, en
     pst_err_t code;
 
     if (producer == NULL || reactor_is_here(&producer->client->reactor))
-        return error_set(error, PST_ERR_INVALID_ARGUMENT,
-                         "there is no producer, or a callback must not wait");
+        return error_set(
+            error, PST_ERR_INVALID_ARGUMENT,
+            "the producer is NULL, or the call comes from a delivery callback, which must not block");
     code = client_check(producer->client, error);
     if (code != PST_ERR_NONE)
         return code;
@@ -252,7 +253,7 @@ static pst_err_t renew_identity(struct pst_producer *producer, int64_t deadline_
         request.producer_id = producer->identity.producer_id;
         request.producer_epoch = producer->identity.epoch;
     }
-    code = ask_txn_coordinator(producer, &call, deadline_us, &reply, "a producer id", error);
+    code = ask_txn_coordinator(producer, &call, deadline_us, &reply, "getting a producer id", error);
     if (code != PST_ERR_NONE)
         return code;
     answer = reply.message;
@@ -346,7 +347,7 @@ static pst_err_t flush_records(struct pst_producer *producer, int64_t deadline_u
     while (code == PST_ERR_NONE && producer->transaction.state != TRANSACTION_FAILED &&
            (!list_is_empty(&producer->all) || producer->transaction.joining))
         if (!producer_wait_progress(producer, deadline_us))
-            code = error_set(error, PST_ERR_TIMED_OUT, "%zu bytes still wait for delivery",
+            code = error_set(error, PST_ERR_TIMED_OUT, "%zu bytes are still waiting for delivery",
                              producer->buffered_bytes);
     if (code == PST_ERR_NONE && producer->transaction.state == TRANSACTION_FAILED)
         code = tell_to_abort(producer, error);
@@ -529,7 +530,7 @@ static pst_err_t check_missing(struct pst_producer *producer, const struct pst_c
 {
     for (size_t i = 0; i < count; i++)
         if (partition_is_missing(&producer->client->cluster, commits[i].topic, commits[i].partition))
-            return error_set(error, KAFKA_TRANSACTION_ABORTABLE, "%.150s-%d does not exist any more",
+            return error_set(error, KAFKA_TRANSACTION_ABORTABLE, "%.150s-%d no longer exists",
                              commits[i].topic, commits[i].partition);
     return PST_ERR_NONE;
 }
@@ -566,7 +567,8 @@ pst_err_t pst_transaction_send_offsets(struct pst_producer *producer, const stru
         return error_set(error, PST_ERR_INVALID_ARGUMENT, "group and commits must be given");
     for (size_t i = 0; i < count; i++)
         if (commits[i].topic == NULL || commits[i].partition < 0 || commits[i].offset < 0)
-            return error_set(error, PST_ERR_INVALID_ARGUMENT, "commit %zu is not valid", i);
+            return error_set(error, PST_ERR_INVALID_ARGUMENT,
+                             "commit %zu has an invalid topic, partition or offset", i);
     code = enter_txn_call(producer, IN(TRANSACTION_OPEN), TRANSACTION_OPEN, &before, error);
     if (code != PST_ERR_NONE || count == 0)
         return code;

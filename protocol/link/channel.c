@@ -160,10 +160,10 @@ static const char *hint(const struct channel *channel)
     if (settings_of(channel)->account != NULL || settings_of(channel)->no_hints)
         return "";
     if (channel->state == CHANNEL_NEGOTIATING && !encrypted)
-        return " at once: if this port is encrypted, set security.protocol=SSL, or SASL_SSL to log in";
+        return " at once: if this port uses TLS, set security.protocol=SSL, or SASL_SSL to authenticate";
     if (channel->state == CHANNEL_UP && !channel->heard)
-        return encrypted ? " instead of answering: if it wants a login, set security.protocol=SASL_SSL"
-                         : " instead of answering: if it wants a login, set security.protocol=SASL_PLAINTEXT";
+        return encrypted ? " without a response: if it requires SASL, set security.protocol=SASL_SSL"
+                         : " without a response: if it requires SASL, set security.protocol=SASL_PLAINTEXT";
     return "";
 }
 
@@ -203,7 +203,7 @@ void channel_aim(struct channel *channel, const char *host, uint16_t port)
 {
     if (channel->port == port && strcmp(channel->host, host) == 0)
         return;
-    channel_down(channel, LINK_ERR_TRANSPORT, "another node is asked instead");
+    channel_down(channel, LINK_ERR_TRANSPORT, "switched to another node");
     channel_move(channel, host, port);
     channel->failures = 0;
     channel->not_before_us = 0;
@@ -260,9 +260,9 @@ static const char *describe_delay(enum channel_state state)
 {
     return state == CHANNEL_RESOLVING    ? "its name is not resolved yet"
            : state == CHANNEL_CONNECTING ? "connecting took too long"
-           : state == CHANNEL_SECURING   ? "takes the connection and does not finish the TLS handshake"
-           : state == CHANNEL_SIGNING_IN ? "the login took too long"
-                                         : "takes the connection and does not answer";
+           : state == CHANNEL_SECURING   ? "accepts the connection but does not finish the TLS handshake"
+           : state == CHANNEL_SIGNING_IN ? "authentication took too long"
+                                         : "accepts the connection but does not respond";
 }
 
 static void on_channel_timer(struct timer *timer)
@@ -279,8 +279,8 @@ static void on_channel_timer(struct timer *timer)
         channel_down(channel, LINK_ERR_TRANSPORT, describe_delay(channel->state));
     else if (stuck)
         channel_down(channel, LINK_ERR_TIMED_OUT,
-                     settings_of(channel)->no_hints ? "no answer in time"
-                                                    : "no answer within request.timeout.ms");
+                     settings_of(channel)->no_hints ? "no response in time"
+                                                    : "no response within request.timeout.ms");
     else if (channel->state == CHANNEL_UP && list_is_empty(&channel->sending) &&
              list_is_empty(&channel->awaiting) && settings_of(channel)->idle_us >= 0 &&
              now_us >= channel->last_used_us + settings_of(channel)->idle_us)
@@ -328,8 +328,9 @@ static void encode_waiting(struct channel *channel)
         if (!versions_choose(&channel->versions, exchange)) {
             const struct api *api = api_find(exchange->api_key);
 
-            snprintf(text, sizeof text, "%s does not serve %s in a version from %d to %d", channel->address,
-                     api == NULL ? "this request" : api->name, exchange->version_min, exchange->version_max);
+            snprintf(text, sizeof text, "%s does not support %s in any version from %d to %d",
+                     channel->address, api == NULL ? "this request" : api->name, exchange->version_min,
+                     exchange->version_max);
             exchange_fail(exchange, LINK_ERR_UNSUPPORTED, text);
             continue;
         }
@@ -411,13 +412,13 @@ static bool take_response(struct channel *channel, struct frame_ref *frame)
     int32_t correlation_id;
 
     if (list_is_empty(&channel->awaiting)) {
-        channel_down(channel, LINK_ERR_BAD_RESPONSE, "sent an answer nobody waits for");
+        channel_down(channel, LINK_ERR_BAD_RESPONSE, "sent an unexpected response");
         return false;
     }
     exchange = CONTAINER_OF(channel->awaiting.next, struct exchange, link);
     if (response_header_decode(exchange->api_key, exchange->version, &reader, &correlation_id) != PST_OK ||
         correlation_id != exchange->correlation_id) {
-        channel_down(channel, LINK_ERR_BAD_RESPONSE, "answered out of order");
+        channel_down(channel, LINK_ERR_BAD_RESPONSE, "sent a response with the wrong correlation id");
         return false;
     }
     answer = (struct answer){.version = exchange->version, .text = "", .frame = frame, .reader = reader};
@@ -448,14 +449,15 @@ static bool parse_staging(struct channel *channel)
 
         if (is_tls_alert(channel)) {
             channel_down(channel, LINK_ERR_TLS,
-                         settings_of(channel)->no_hints ? "speaks TLS on this port, and we do not"
+                         settings_of(channel)->no_hints
+                             ? "uses TLS on this port, but this connection is plaintext"
                          : settings_of(channel)->account == NULL
-                             ? "the broker speaks TLS on this port: set security.protocol=SSL"
-                             : "the broker speaks TLS on this port: set security.protocol=SASL_SSL");
+                             ? "the broker uses TLS on this port: set security.protocol=SSL"
+                             : "the broker uses TLS on this port: set security.protocol=SASL_SSL");
             return false;
         }
         if (length < sizeof(int32_t) || length > RESPONSE_BYTES_MAX) {
-            channel_down(channel, LINK_ERR_BAD_RESPONSE, "sent an answer of impossible length");
+            channel_down(channel, LINK_ERR_BAD_RESPONSE, "sent a response with an invalid length");
             return false;
         }
         if (have < length && length <= STAGING_BYTES - FRAME_PREFIX_BYTES)

@@ -161,7 +161,7 @@ static void negotiated(struct exchange *exchange, const struct answer *answer)
         negotiate(channel, lower_version(channel, answer->version, reader, arena));
     } else if (arena == NULL || message_decode(&api_versions_response_schema, answer->version, &reader, arena,
                                                &response) != PST_OK) {
-        channel_down(channel, LINK_ERR_BAD_RESPONSE, "its ApiVersions answer cannot be read");
+        channel_down(channel, LINK_ERR_BAD_RESPONSE, "its ApiVersions response cannot be decoded");
     } else if (error != 0) {
         channel_down(channel, LINK_ERR_TRANSPORT, kafka_error_text(error));
     } else {

@@ -85,7 +85,7 @@ static struct exchange *find_late(const struct list *list, int64_t now_us)
 
 bool exchanges_expire(struct list *list, int64_t now_us, bool sent)
 {
-    static const struct answer answer = {.code = LINK_ERR_TIMED_OUT, .text = "no answer in time"};
+    static const struct answer answer = {.code = LINK_ERR_TIMED_OUT, .text = "no response in time"};
     struct exchange *late;
 
     LIST_FOR_EACH (link, list)

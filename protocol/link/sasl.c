@@ -240,7 +240,7 @@ static void introduced(struct exchange *exchange, const struct answer *answer)
     arena = arena_new(MESSAGE_BYTES_MAX);
     if (arena == NULL || message_decode(&sasl_handshake_response_schema, answer->version, &reader, arena,
                                         &response) != PST_OK) {
-        signin_end(signin, LINK_ERR_BAD_RESPONSE, "its SaslHandshake answer cannot be read");
+        signin_end(signin, LINK_ERR_BAD_RESPONSE, "its SaslHandshake response cannot be decoded");
     } else if (response.error_code == KAFKA_UNSUPPORTED_SASL_MECHANISM) {
         explain_mechanisms(signin, &response, text);
         signin_end(signin, LINK_ERR_AUTHENTICATION, text);
@@ -277,7 +277,7 @@ static void answered(struct exchange *exchange, const struct answer *answer)
     arena = arena_new(MESSAGE_BYTES_MAX);
     if (arena == NULL || message_decode(&sasl_authenticate_response_schema, answer->version, &reader, arena,
                                         &response) != PST_OK) {
-        signin_end(signin, LINK_ERR_BAD_RESPONSE, "its SaslAuthenticate answer cannot be read");
+        signin_end(signin, LINK_ERR_BAD_RESPONSE, "its SaslAuthenticate response cannot be decoded");
     } else if (response.error_code != 0) {
         explain_refusal(signin,
                         response.error_message.length > 0 ? response.error_message

@@ -41,8 +41,8 @@ void account_unref(struct account *account); /* accepts NULL */
 struct signin;
 
 #define SIGNIN_NOT_WANTED                                                                                    \
-    "the broker asks for no login on this port: set security.protocol=SSL, or PLAINTEXT if it is not "       \
-    "encrypted"
+    "the broker does not use SASL on this port: set security.protocol=SSL, or PLAINTEXT if it does not use " \
+    "TLS"
 
 /* The interface through which an authentication uses its connection. */
 struct signin_line {

@@ -64,7 +64,7 @@ static enum pst_status prove_password(struct signin *signin, struct str challeng
     if (signin->scram.iterations == 0)
         status = scram_client_receive(&signin->scram, challenge);
     if (status == PST_UNSUPPORTED)
-        buf_printf(&signin->reason, "it wants the password hashed less than %d or more than %d times",
+        buf_printf(&signin->reason, "the broker requests an iteration count outside %d to %d",
                    SCRAM_ITERATIONS_MIN, SCRAM_CLIENT_ITERATIONS_MAX);
     if (status != PST_OK)
         return status;
@@ -86,8 +86,9 @@ static enum pst_status answer_by_scram(struct signin *signin, struct str heard, 
     case 2:
         status = scram_client_verify(&signin->scram, heard);
         if (status == PST_DENIED)
-            buf_append_text(&signin->reason,
-                            "it does not know our password, so it is not the broker we mean");
+            buf_append_text(
+                &signin->reason,
+                "the broker's signature is wrong: it does not know the password, so it may be an impostor");
         break;
     default:
         status = PST_INVALID;

@@ -546,7 +546,7 @@ static void a_port_that_takes_connections_and_never_answers_is_told_after_reques
     stage_needs_own(stage);
     proxy_set_hook(stage->proxy, lose_all, NULL);
     MUST_FAIL(PST_ERR_TIMED_OUT, pst_describe_cluster(client, 3000, &cluster, &error));
-    assert_non_null(strstr(error.text, "does not answer"));
+    assert_non_null(strstr(error.text, "does not respond"));
     pst_client_free(client);
 }
 

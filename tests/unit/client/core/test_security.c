@@ -109,7 +109,7 @@ static void settings_that_miss_or_contradict_something_are_refused(void **state)
         const char *words;
     } rows[] = {
         {{"sasl.username", "u"}, "security.protocol is not"},
-        {{"ssl.ca.location", "/x"}, "make it SSL"},
+        {{"ssl.ca.location", "/x"}, "set it to SSL"},
         {{"bootstrap.servers", "a:1,SSL://b:2"}, "SSL://b:2 contradicts security.protocol=PLAINTEXT"},
         {{"security.protocol", "ssl", "bootstrap.servers", "PLAINTEXT://b:2"},
          "contradicts security.protocol=SSL"},
@@ -123,7 +123,7 @@ static void settings_that_miss_or_contradict_something_are_refused(void **state)
          "sasl.jaas.config: "},
         {{"security.protocol", "SASL_PLAINTEXT", "sasl.mechanism", "PLAIN", "sasl.jaas.config",
           "com.sun.security.auth.module.Krb5LoginModule required password=\"hush\";"},
-         "Krb5LoginModule does not fit sasl.mechanism=PLAIN"},
+         "Krb5LoginModule does not match sasl.mechanism=PLAIN"},
         {{"security.protocol", "SASL_PLAINTEXT", "sasl.mechanism", "PLAIN", "sasl.jaas.config",
           "org.apache.kafka.common.security.plain.PlainLoginModule required password=\"hush\";"},
          "username="},
@@ -158,7 +158,7 @@ static void settings_that_miss_or_contradict_something_are_refused(void **state)
         {{BEARER, "sasl.oauthbearer.token", "hush", "sasl.oauthbearer.extensions", "auth=b"},
          "extension \"auth\""},
         {{BEARER, "sasl.jaas.config", BEARER_MODULE "unsecuredLoginNumberClaim_x=\"hush\";"},
-         "unsecuredLoginNumberClaim_x has no valid value"},
+         "unsecuredLoginNumberClaim_x has an invalid value"},
     };
 
     (void)state;
@@ -241,7 +241,7 @@ static void a_refusal_names_cause_and_remedy_at_once(void **state)
         pst_err_t code;
         const char *words;
     } rows[] = {
-        {&encrypted, {NULL}, PST_ERR_TLS, "speaks TLS on this port: set security.protocol=SSL"},
+        {&encrypted, {NULL}, PST_ERR_TLS, "uses TLS on this port: set security.protocol=SSL"},
         {&encrypted, {"security.protocol", "SSL"}, PST_ERR_TLS, "not in the trust store"},
         {&elsewhere,
          {"security.protocol", "SSL", "ssl.ca.pem", authority},
@@ -251,7 +251,7 @@ static void a_refusal_names_cause_and_remedy_at_once(void **state)
          {"security.protocol", "SASL_PLAINTEXT", "sasl.mechanism", "PLAIN", "sasl.username", "alice",
           "sasl.password", "hush"},
          PST_ERR_AUTHENTICATION,
-         "asks for no login"},
+         "does not use SASL"},
         {&guarded,
          {"security.protocol", "SASL_PLAINTEXT", "sasl.mechanism", "SCRAM-SHA-256", "sasl.username", "alice",
           "sasl.password", "hush"},
@@ -297,7 +297,7 @@ static void a_closed_connection_brings_a_hint(void **state)
     const struct {
         const char *const *settings;
         const char *words;
-    } rows[] = {{nothing, "if it wants a login, set security.protocol=SASL_PLAINTEXT"},
+    } rows[] = {{nothing, "if it requires SASL, set security.protocol=SASL_PLAINTEXT"},
                 {encrypted, "is this port encrypted (security.protocol)?"}};
 
     (void)state;

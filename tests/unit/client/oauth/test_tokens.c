@@ -189,9 +189,11 @@ static void a_token_of_a_provider_is_used_until_it_grows_old_or_is_refused(void 
         enum pst_status status;
         const char *words; /* the token, or the reason */
     } rows[] = {
-        {false, PST_OK, "a.b.c"},        {false, PST_OK, "a.b.c"},
-        {true, PST_OK, "d.e.f"},         {false, PST_DENIED, " answers 401: invalid_client"},
-        {false, PST_IO, " answers 503"},
+        {false, PST_OK, "a.b.c"},
+        {false, PST_OK, "a.b.c"},
+        {true, PST_OK, "d.e.f"},
+        {false, PST_DENIED, " returned HTTP 401: invalid_client"},
+        {false, PST_IO, " returned HTTP 503"},
     };
     struct token_endpoint_settings settings = {
         .client_id = "me", .client_secret = "mine", .scope = "a b", .timeout_ms = TIMEOUT_MS};
