@@ -33,7 +33,8 @@ void consumer_tell(struct pst_consumer *consumer, struct cursor *cursor, pst_err
     list_push_back(&consumer->chunks, &chunk->link);
 }
 
-void chunk_free(struct pst_consumer *consumer, struct chunk *chunk)
+/* The caller must not hold the lock.  Frees the chunk, which then no longer counts as prefetched. */
+static void chunk_free(struct pst_consumer *consumer, struct chunk *chunk)
 {
     bool wake;
 

@@ -125,7 +125,6 @@ void consumer_tell_news(struct pst_consumer *consumer);
 void consumer_drop_kept(struct pst_consumer *consumer);
 /* The caller holds `lock`. */
 void consumer_unassign_all(struct pst_consumer *consumer);
-void chunk_free(struct pst_consumer *consumer, struct chunk *chunk);
 
 /* ---- consumer_group.c; the application's thread ---- */
 

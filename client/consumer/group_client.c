@@ -43,7 +43,8 @@ static void publish_change(struct enrolment *enrolment)
     pthread_mutex_unlock(&consumer->lock);
 }
 
-void enrolment_fail(struct enrolment *enrolment, pst_err_t code, const char *text)
+/* Reports the error that ended the membership.  The next poll returns it. */
+static void enrolment_fail(struct enrolment *enrolment, pst_err_t code, const char *text)
 {
     struct pst_consumer *consumer = enrolment->consumer;
 

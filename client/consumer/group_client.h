@@ -89,7 +89,6 @@ void enrolment_detach(struct enrolment *enrolment);
 void enrolment_pump(struct enrolment *enrolment);
 /* Forgets the coordinator after it has moved or become unreachable. */
 void enrolment_lose_coordinator(struct enrolment *enrolment);
-void enrolment_fail(struct enrolment *enrolment, pst_err_t code, const char *text);
 /* Returns the member id and generation to send with commits.  A former member still sends its old ones, so
  * that the coordinator rejects the commit.  Without them it could commit partitions that other members now
  * own. */

@@ -450,7 +450,8 @@ static void forget_trouble(struct cluster *cluster)
     cluster->unreachable = NULL;
 }
 
-bool cluster_lacks_broker(const struct cluster *cluster)
+/* The caller holds `lock`.  Returns true if a needed broker is unreachable at its advertised address. */
+static bool cluster_lacks_broker(const struct cluster *cluster)
 {
     return cluster->unreachable != NULL &&
            reactor_now_us(cluster->env.reactor) < cluster->unreachable_until_us;
