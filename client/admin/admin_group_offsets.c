@@ -149,9 +149,9 @@ pst_err_t pst_group_offsets(struct pst_client *client, const char *group_id,
 
 /* ---- setting ---- */
 
-static pst_err_t commit_error(const void *response, int16_t version)
+static pst_err_t commit_error(const void *message, int16_t version)
 {
-    const struct offset_commit_response *answer = response;
+    const struct offset_commit_response *answer = message;
 
     (void)version;
     return answer->topics_count > 0 && answer->topics[0].partitions_count > 0

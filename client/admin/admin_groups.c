@@ -251,17 +251,17 @@ static void take_848(const struct consumer_group_describe_response_described_gro
         qsort(members, count, sizeof *members, compare_group_members);
 }
 
-static pst_err_t error_of_848(const void *response, int16_t version)
+static pst_err_t error_of_848(const void *message, int16_t version)
 {
-    const struct consumer_group_describe_response *answer = response;
+    const struct consumer_group_describe_response *answer = message;
 
     (void)version;
     return answer->groups_count == 1 ? answer->groups[0].error_code : PST_ERR_BAD_RESPONSE;
 }
 
-static pst_err_t error_of_classic(const void *response, int16_t version)
+static pst_err_t error_of_classic(const void *message, int16_t version)
 {
-    const struct describe_groups_response *answer = response;
+    const struct describe_groups_response *answer = message;
 
     (void)version;
     return answer->groups_count == 1 ? answer->groups[0].error_code : PST_ERR_BAD_RESPONSE;
@@ -356,9 +356,9 @@ pst_err_t pst_describe_groups(struct pst_client *client, const char *const *grou
 
 /* ---- delete ---- */
 
-static pst_err_t error_of_deletion(const void *response, int16_t version)
+static pst_err_t error_of_deletion(const void *message, int16_t version)
 {
-    const struct delete_groups_response *answer = response;
+    const struct delete_groups_response *answer = message;
 
     (void)version;
     return answer->results_count == 1 ? answer->results[0].error_code : PST_ERR_BAD_RESPONSE;

@@ -64,10 +64,10 @@ static void *build_offsets(struct arena *arena, const struct leader_item *items,
     return request;
 }
 
-static void take_listed_offsets(const void *response, int16_t version, struct leader_item *items,
+static void take_listed_offsets(const void *message, int16_t version, struct leader_item *items,
                                 const size_t *chosen, size_t count, void *arg)
 {
-    const struct list_offsets_response *answer = response;
+    const struct list_offsets_response *answer = message;
     struct offsets_arg *offsets = arg;
 
     (void)version;
@@ -205,10 +205,10 @@ static void *build_deletion(struct arena *arena, const struct leader_item *items
     return request;
 }
 
-static void take_deletion(const void *response, int16_t version, struct leader_item *items,
+static void take_deletion(const void *message, int16_t version, struct leader_item *items,
                           const size_t *chosen, size_t count, void *arg)
 {
-    const struct delete_records_response *answer = response;
+    const struct delete_records_response *answer = message;
     struct pst_record_deletion *deletions = arg;
 
     (void)version;
@@ -305,10 +305,10 @@ static void copy_producers(struct arena *arena, struct pst_partition_producers *
     to->producer_count = states == NULL ? 0 : count;
 }
 
-static void take_producers(const void *response, int16_t version, struct leader_item *items,
+static void take_producers(const void *message, int16_t version, struct leader_item *items,
                            const size_t *chosen, size_t count, void *arg)
 {
-    const struct describe_producers_response *answer = response;
+    const struct describe_producers_response *answer = message;
     struct producers_arg *producers = arg;
 
     (void)version;

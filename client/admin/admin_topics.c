@@ -128,9 +128,9 @@ static void await_brokers(struct pst_client *client, const char *name, int32_t p
 
 /* ---- create topics ---- */
 
-static bool create_not_controller(const void *response)
+static bool create_not_controller(const void *message)
 {
-    const struct create_topics_response *answer = response;
+    const struct create_topics_response *answer = message;
 
     return answer->topics_count > 0 && answer->topics[0].error_code == KAFKA_NOT_CONTROLLER;
 }
@@ -223,9 +223,9 @@ pst_err_t pst_create_topics(struct pst_client *client, struct pst_new_topic *top
 
 /* ---- delete topics ---- */
 
-static bool delete_not_controller(const void *response)
+static bool delete_not_controller(const void *message)
 {
-    const struct delete_topics_response *answer = response;
+    const struct delete_topics_response *answer = message;
 
     return answer->responses_count > 0 && answer->responses[0].error_code == KAFKA_NOT_CONTROLLER;
 }
@@ -312,9 +312,9 @@ pst_err_t pst_delete_topics(struct pst_client *client, struct pst_topic_removal 
 
 /* ---- more partitions ---- */
 
-static bool grow_not_controller(const void *response)
+static bool grow_not_controller(const void *message)
 {
-    const struct create_partitions_response *answer = response;
+    const struct create_partitions_response *answer = message;
 
     return answer->results_count > 0 && answer->results[0].error_code == KAFKA_NOT_CONTROLLER;
 }

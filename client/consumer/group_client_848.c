@@ -105,9 +105,9 @@ static bool keep_wanted(struct enrolment *enrolment,
     return true;
 }
 
-static void take_heartbeat_answer(struct member_request *request, const void *response)
+static void take_heartbeat_answer(struct member_request *request, const void *message)
 {
-    const struct consumer_group_heartbeat_response *answer = response;
+    const struct consumer_group_heartbeat_response *answer = message;
     struct enrolment *enrolment = request->enrolment;
     struct partition_list target = {0};
 

@@ -202,9 +202,9 @@ static bool fill_heartbeat(struct request *request, int16_t version, struct aren
     return true;
 }
 
-static void take_heartbeat(struct member_request *request, const void *response)
+static void take_heartbeat(struct member_request *request, const void *message)
 {
-    const struct heartbeat_response *answer = response;
+    const struct heartbeat_response *answer = message;
 
     if (answer->error_code != 0)
         enrolment_refused(request->enrolment, request->step, answer->error_code, str_null());

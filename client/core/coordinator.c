@@ -48,10 +48,10 @@ static bool fill_find_coordinator(struct request *request, int16_t version, stru
 }
 
 static void find_coordinator_answered(struct request *request, pst_err_t code, const char *text,
-                                      const void *response)
+                                      const void *message)
 {
     struct coordinator *coordinator = sought_coordinator(request);
-    const struct find_coordinator_response *answer = response;
+    const struct find_coordinator_response *answer = message;
     int32_t id = -1;
 
     coordinator->seeking = false;
@@ -72,7 +72,7 @@ static void find_coordinator_answered(struct request *request, pst_err_t code, c
         seek_later(coordinator);
     if (error_may_pass(code) || code == PST_ERR_CLOSED)
         code = PST_ERR_NONE;
-    coordinator->answered(coordinator, code, response == NULL ? text : pst_err_text(code));
+    coordinator->answered(coordinator, code, message == NULL ? text : pst_err_text(code));
 }
 
 static void free_seek(struct request *request)

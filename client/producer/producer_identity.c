@@ -42,10 +42,10 @@ static void failed(struct pst_producer *producer, pst_err_t code, const char *te
     producer->ask_identity_at_us = client_now_us(producer->client) + pause_ms * 1000;
 }
 
-static void identity_answered(struct request *request, pst_err_t code, const char *text, const void *response)
+static void identity_answered(struct request *request, pst_err_t code, const char *text, const void *message)
 {
     struct pst_producer *producer = CONTAINER_OF(request, struct question, request)->producer;
-    const struct init_producer_id_response *answer = response;
+    const struct init_producer_id_response *answer = message;
 
     producer->asking_identity = false;
     if (code == PST_ERR_NONE && answer->error_code != 0) {

@@ -449,9 +449,9 @@ static pst_err_t announce_group(struct pst_producer *producer, const char *group
 }
 
 /* Returns the first error of any partition. */
-static pst_err_t error_of_offsets(const void *response, int16_t version)
+static pst_err_t error_of_offsets(const void *message, int16_t version)
 {
-    const struct txn_offset_commit_response *answer = response;
+    const struct txn_offset_commit_response *answer = message;
 
     (void)version;
     for (int32_t t = 0; t < answer->topics_count; t++)

@@ -115,7 +115,7 @@ static void signin_message_free(struct exchange *exchange)
     free(message);
 }
 
-static void introduced(struct exchange *exchange, const struct answer *answer);
+static void on_handshake_response(struct exchange *exchange, const struct answer *answer);
 static void answered(struct exchange *exchange, const struct answer *answer);
 
 static void send_message(struct signin *signin)
@@ -139,7 +139,7 @@ static void send_message(struct signin *signin)
                               .version_min = 1, /* version 0 has the framing of Kafka before 1.0 */
                               .version_max = 1,
                               .encode = encode_handshake,
-                              .done = introduced};
+                              .done = on_handshake_response};
     message->exchange.release = signin_message_free;
     signin->line->send(signin->line, &message->exchange);
 }
@@ -169,7 +169,7 @@ static void speak(struct signin *signin)
     enum pst_status status;
 
     buf_reset(&signin->message);
-    status = signin->account->mechanism->answer(signin, heard, &signin->message);
+    status = signin->account->mechanism->respond(signin, heard, &signin->message);
     if (status == PST_AGAIN) {
         atomic_fetch_add(&signin->holders, 1);
         signin->preparing = true;
@@ -227,7 +227,7 @@ static void explain_mechanisms(const struct signin *signin, const struct sasl_ha
                                    STR_FORMAT(response->mechanisms[i]));
 }
 
-static void introduced(struct exchange *exchange, const struct answer *answer)
+static void on_handshake_response(struct exchange *exchange, const struct answer *answer)
 {
     struct signin *signin = CONTAINER_OF(exchange, struct signin_message, exchange)->signin;
     struct wire_reader reader = answer->reader;

@@ -13,7 +13,7 @@ struct signin_mechanism {
      * second argument is the broker's last message, null at first.  Returns PST_AGAIN if `prepare` must
      * run before the next call.  After PST_DENIED and other errors, the state's `reason` says why.  Runs
      * on the reactor's thread, so it must not block or hash a password. */
-    enum pst_status (*answer)(struct signin *signin, struct str heard, struct buf *out);
+    enum pst_status (*respond)(struct signin *signin, struct str heard, struct buf *out);
     /* Does the slow work, on its own thread. */
     enum pst_status (*prepare)(struct signin *signin);
     bool brief;         /* `prepare` takes less than a second, whatever the broker does */

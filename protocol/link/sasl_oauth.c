@@ -41,7 +41,7 @@ static enum pst_status answer_with_token(struct signin *signin, struct str heard
 
 const struct signin_mechanism signin_oauth = {
     .name = "OAUTHBEARER",
-    .answer = answer_with_token,
+    .respond = answer_with_token,
     .prepare = fetch_token,
     .advice = "it may have expired, or be for another cluster",
 };

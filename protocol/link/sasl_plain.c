@@ -13,4 +13,4 @@ static enum pst_status answer_plainly(struct signin *signin, struct str heard, s
 }
 
 const struct signin_mechanism signin_plain = {
-    .name = "PLAIN", .answer = answer_plainly, .advice = "check user name and password"};
+    .name = "PLAIN", .respond = answer_plainly, .advice = "check user name and password"};

@@ -99,12 +99,12 @@ static enum pst_status answer_by_scram(struct signin *signin, struct str heard, 
 }
 
 const struct signin_mechanism signin_scram_256 = {.name = "SCRAM-SHA-256",
-                                                  .answer = answer_by_scram,
+                                                  .respond = answer_by_scram,
                                                   .prepare = hash_password,
                                                   .brief = true,
                                                   .advice = "check user name and password"};
 const struct signin_mechanism signin_scram_512 = {.name = "SCRAM-SHA-512",
-                                                  .answer = answer_by_scram,
+                                                  .respond = answer_by_scram,
                                                   .prepare = hash_password,
                                                   .brief = true,
                                                   .advice = "check user name and password"};

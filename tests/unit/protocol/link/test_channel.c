@@ -44,7 +44,7 @@ static void put_versions(int16_t version, struct buf *out)
 }
 
 /* The response to any request except ApiVersions is the bytes 0, 1, 2, ... */
-static void answer(int fd, struct wire_reader reader)
+static void respond(int fd, struct wire_reader reader)
 {
     struct request_header header;
     struct buf out;
@@ -74,7 +74,7 @@ static void *serve(void *arg)
 
         BUG_ON(length > FRAME_BYTES);
         BUG_ON(recv(fd, frame, length, MSG_WAITALL) != (ssize_t)length);
-        answer(fd, wire_reader_of(frame, length));
+        respond(fd, wire_reader_of(frame, length));
     }
     close(fd);
     return NULL;
