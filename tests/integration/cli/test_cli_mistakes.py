@@ -82,7 +82,7 @@ def a_missing_write_permission_is_named():
 def java_settings_are_ignored_without_a_wrong_suggestion():
     path = write("java.properties", b"schema.registry.url=http://registry\nmax.poll.records=5\nmy.application.colour=red\nlinger.sm=5\n")
     first, second = penstock("cluster", "ping", "-F", path)[1].splitlines()
-    assert "my.application.colour" in first and "nearest" not in first and "did you mean linger.ms" in second, (first, second)
+    assert "my.application.colour" in first and "did you mean" not in first and "did you mean linger.ms" in second, (first, second)
 
 
 def names_that_would_match_nobody_are_refused():
