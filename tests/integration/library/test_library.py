@@ -1,5 +1,5 @@
-"""libpenstock as a user meets it: the README's example in C against a daemon, the header in C++, what the shared library
-exports and needs."""
+"""libpenstock as a user meets it: the C example against a daemon, the header in C++, and what the shared library exports
+and needs."""
 import gzip, os, re, shutil, subprocess, sys, time
 
 from penstock import ROOT, BUILD, TMP, Broker
@@ -21,12 +21,12 @@ def the_shared_library_exports_the_header_and_nothing_else():
     exported = {line.split()[-1] for line in symbols.splitlines()}
     with open(os.path.join(ROOT, "client/include/penstock/penstock.h")) as f:
         text = re.sub(r"/\*.*?\*/", "", f.read(), flags=re.S)
-    promised = set(re.findall(r"PST_PUBLIC[^;(]*?\b(pst_\w+)\(", text))
-    assert len(promised) > 40, promised
-    assert exported == promised, "only exported: %s, only promised: %s" % (exported - promised, promised - exported)
+    declared = set(re.findall(r"PST_PUBLIC[^;(]*?\b(pst_\w+)\(", text))
+    assert len(declared) > 40, declared
+    assert exported == declared, "only exported: %s, only declared: %s" % (exported - declared, declared - exported)
 
 
-def the_static_library_clashes_with_nobodys_names():
+def the_static_library_exports_only_pst_names():
     symbols = subprocess.run(["nm", "-g", "--defined-only", os.path.join(BUILD, "libpenstock.a")], check=True,
                              capture_output=True, text=True).stdout
     exported = {line.split()[-1] for line in symbols.splitlines() if len(line.split()) == 3}
@@ -46,16 +46,16 @@ def programs_linked_with_the_first_release_go_on_working():
     if shutil.which("abidiff") is None:
         print("no abidiff (Debian's abigail-tools): the ABI is not compared")
         return
-    promised = os.path.join(TMP, "libpenstock.so.0.abi")
-    with gzip.open(os.path.join(ROOT, "tests/vectors/libpenstock.so.0.abi.gz")) as packed, open(promised, "wb") as f:
+    baseline = os.path.join(TMP, "libpenstock.so.0.abi")
+    with gzip.open(os.path.join(ROOT, "tests/vectors/libpenstock.so.0.abi.gz")) as packed, open(baseline, "wb") as f:
         shutil.copyfileobj(packed, f)
-    now = os.path.join(TMP, "now.abi")  # made as the promised one was
+    now = os.path.join(TMP, "now.abi")  # generated like the baseline
     subprocess.run(["abidw", "--headers-dir", os.path.join(ROOT, "client/include"), "--drop-private-types", "--no-show-locs",
                     "--out-file", now, os.path.join(BUILD, "libpenstock.so.0")], check=True)
-    harmless = os.path.join(TMP, "harmless")  # members that have taken the place of padding: old programs do not look there
+    harmless = os.path.join(TMP, "harmless")  # fields that replaced padding, which old programs do not read
     with open(harmless, "w") as f:
         f.write("[suppress_type]\ntype_kind = struct\nname = pst_replica_size\nhas_data_member_inserted_at = end\n")
-    done = subprocess.run(["abidiff", "--no-added-syms", "--suppressions", harmless, promised, now], capture_output=True, text=True)
+    done = subprocess.run(["abidiff", "--no-added-syms", "--suppressions", harmless, baseline, now], capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
@@ -87,7 +87,7 @@ def a_zeroed_timestamp_means_now_and_the_thread_blocks_signals():
         broker.kill()
 
 
-def the_header_serves_cplusplus():
+def the_header_works_in_cplusplus():
     compiler = os.environ.get("CXX", "c++")
     if shutil.which(compiler.split()[0]) is None:
         print("no C++ compiler: the header is not tried in C++")
@@ -101,9 +101,9 @@ def the_header_serves_cplusplus():
 if SANITIZED:
     print("the shared library is not used by plain programs in this configuration")
     sys.exit(77)
-for test in [the_shared_library_exports_the_header_and_nothing_else, the_static_library_clashes_with_nobodys_names,
+for test in [the_shared_library_exports_the_header_and_nothing_else, the_static_library_exports_only_pst_names,
              the_shared_library_has_its_soname_and_needs_only_what_it_uses,
              programs_linked_with_the_first_release_go_on_working, the_examples_run,
-             a_zeroed_timestamp_means_now_and_the_thread_blocks_signals, the_header_serves_cplusplus]:
+             a_zeroed_timestamp_means_now_and_the_thread_blocks_signals, the_header_works_in_cplusplus]:
     test()
     print("ok", test.__name__)
