@@ -116,7 +116,6 @@ pst_err_t cluster_trouble(struct cluster *cluster, struct pst_error *error);
  * failure that is not limited to one advertised address. */
 pst_err_t cluster_refusal(struct cluster *cluster, struct pst_error *error);
 
-
 /* Reactor's thread.  Returns NULL if the broker is not known (yet). */
 struct node *cluster_node(const struct cluster *cluster, int32_t id);
 /* Reactor's thread.  Returns a node for a request that any broker can handle, preferring a connected one. */
