@@ -237,9 +237,11 @@ enum pst_status append_make_room(struct log *log, const struct record_batch_info
     enum pst_status status = PST_OK;
 
     /* A segment spans at most INT32_MAX offsets, and compaction on the leader can leave a larger gap. */
-    if (base_offset + info->last_offset_delta - log->end_offset > INT32_MAX)
+    if (base_offset + info->last_offset_delta - log->end_offset > INT32_MAX) {
         status = log_roll_at(log, base_offset);
-    else if (append_roll_is_due(log, info, log_active(log)->size_bytes, base_offset, 0))
+        return status == PST_OK ? PST_AGAIN : status;
+    }
+    if (append_roll_is_due(log, info, log_active(log)->size_bytes, base_offset, 0))
         status = log_roll(log);
     if (status == PST_OK)
         status = segment_ready(log_active(log));
@@ -274,7 +276,7 @@ static bool check_state(struct log *log, struct append_batch *batch)
 {
     struct log_append *append = batch->append;
 
-    if (log->paused || log->cutting) {
+    if (log->paused || log->cutting || log->gap_sealing) {
         append_refuse(append, APPEND_MOVING, NULL);
     } else if (log->offline || log->deleted) {
         append_refuse(append, APPEND_OFFLINE, "the log directory is offline after an input/output error");

@@ -88,6 +88,8 @@ static void fail_replicated(struct log *log, struct log_replicated *append, enum
 {
     if (status == PST_NOSPACE) {
         refuse_replicated(append, APPEND_NO_SPACE, "no space left on the device");
+    } else if (status == PST_AGAIN) {
+        refuse_replicated(append, APPEND_MOVING, NULL);
     } else if (status == PST_NOMEM || status == PST_FULL) {
         refuse_replicated(append, APPEND_NOMEM, NULL);
     } else {
@@ -190,6 +192,22 @@ static bool begins_earlier(struct log *log, const struct record_batch_info *firs
            first->last_offset >= offsets.end;
 }
 
+/* If the seal before a gap has failed for lack of space or memory, removes the empty segment after the gap
+ * and returns PST_NOSPACE.  The next append rolls and seals again. */
+static enum pst_status undo_unsealed_gap(struct log *log)
+{
+    int64_t gap_end = log->unsealed_gap_end;
+    enum pst_status status;
+
+    if (gap_end == 0 || gap_end != log->end_offset)
+        return PST_OK;
+    status = log_truncate(log, gap_end - 1);
+    if (status != PST_OK)
+        return status;
+    atomic_store(&log->unsealed_gap_end, 0);
+    return PST_NOSPACE;
+}
+
 void log_append_replicated(struct log *log, struct log_replicated *append)
 {
     struct received rest = {append->bytes, NULL};
@@ -201,7 +219,8 @@ void log_append_replicated(struct log *log, struct log_replicated *append)
     append->text = NULL;
     rest.end = rest.at + check_received(append, log->end_offset, log_latest_epoch(log));
     if (next_received(&rest, &first)) {
-        if (begins_earlier(log, &first))
+        status = log->gap_sealing ? PST_AGAIN : undo_unsealed_gap(log);
+        if (status == PST_OK && begins_earlier(log, &first))
             status = log_restart(log, first.base_offset);
         log_append_prepare(log);
         pthread_mutex_lock(&log->append_lock);

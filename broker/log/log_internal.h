@@ -90,6 +90,10 @@ struct log {
      * recovery must begin there: that file may end in zeros.  Writer: under state_lock. */
     _Atomic int64_t unsealed_from;
     struct list seals; /* jobs under way, in order; state_lock */
+    /* Recovery drops the segments after a gap in the offsets unless the segment before the gap is sealed.  So
+     * after log_roll_at has left a gap, appends are refused until the seal has ended. */
+    _Atomic bool gap_sealing;
+    _Atomic int64_t unsealed_gap_end; /* where that gap ends; 0 once the seal has succeeded */
     _Atomic int64_t size_bytes;
     _Atomic int codec;                  /* config.compression_codec, to be read without lock */
     _Atomic int64_t cleaned_offset;     /* compacted below; -1: never.  Writer: the compaction */

@@ -10,6 +10,7 @@ struct seal_job {
     struct worker_job job;
     struct list link; /* log.seals */
     bool cancelled;   /* state_lock */
+    bool before_gap;  /* the next segment begins above the end of this one */
     struct log *log;
     struct segment *segment;
     struct window *window;
@@ -65,6 +66,8 @@ static void end_seal(struct seal_job *seal_job)
 {
     struct log *log = seal_job->log;
 
+    if (seal_job->before_gap)
+        atomic_store(&log->gap_sealing, false);
     segment_unref(seal_job->segment);
     if (open_files_full())
         log_close_files(log, UINT64_MAX, UINT_MAX);
@@ -112,6 +115,8 @@ static void seal(struct worker_job *job)
         status = PST_IO;
     if (status == PST_OK)
         status = write_sisters(log, seal_job);
+    if (status == PST_OK && seal_job->before_gap)
+        atomic_store(&log->unsealed_gap_end, 0);
     if (status == PST_NOSPACE || status == PST_NOMEM) { /* what is missing is rebuilt from the log */
         LOG_WARN("log.seal.failed", "path=%s reason=\"%s\"", log->path, pst_status_text(status));
         status = file_sync_dir(log->env.files, log->path);
@@ -159,6 +164,7 @@ enum pst_status log_roll_at(struct log *log, int64_t base_offset)
         goto fail;
     log->closed_end = -1;
     job->snapshot_offset = base_offset;
+    job->before_gap = base_offset > log->end_offset;
     pthread_mutex_lock(&log->state_lock);
     status = log_add_segment(log, segment);
     if (status == PST_OK) {
@@ -171,6 +177,10 @@ enum pst_status log_roll_at(struct log *log, int64_t base_offset)
     pthread_mutex_unlock(&log->state_lock);
     if (status != PST_OK)
         goto fail;
+    if (job->before_gap) {
+        atomic_store(&log->gap_sealing, true);
+        atomic_store(&log->unsealed_gap_end, base_offset);
+    }
     job->job = (struct worker_job){.run = close_window_and_seal, .lane = log->lane};
     job->log = log;
     job->segment = old;

@@ -347,11 +347,88 @@ static int64_t batch_read_from(struct log *log, int64_t offset)
     return (int64_t)load_be64(base_offset);
 }
 
+/* Appends one batch, and retries as a follower does while the log is busy. */
+static struct log_replicated take_batch_at(struct log_fixture *fixture, int64_t base_offset)
+{
+    struct answer answer = {.size_bytes = 0};
+    struct log_replicated append;
+
+    add_to(&answer, base_offset, 1);
+    while ((append = take(fixture, &answer, 1)).outcome == APPEND_MOVING)
+        usleep(1000);
+    return append;
+}
+
+/* Returns the end offset that recovery would find if the process were killed now. */
+static int64_t end_after_kill(const struct log_fixture *fixture)
+{
+    struct log_fixture copy;
+    int64_t end;
+
+    log_fixture_init(&copy);
+    log_fixture_crash_copy(fixture, copy.path);
+    log_fixture_open(&copy, false, 0);
+    end = log_offsets(copy.log).end;
+    log_fixture_free(&copy);
+    return end;
+}
+
+static void a_kill_before_the_seal_loses_no_batch_after_a_gap(void **state)
+{
+    const int64_t bases[] = {1000, INT64_C(9000000000)};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof bases / sizeof bases[0]; i++) {
+        struct answer answer = {.size_bytes = 0};
+        struct log_fixture fixture;
+        int64_t recovered;
+        bool appended;
+
+        log_fixture_init(&fixture);
+        fixture.config.segment_bytes = 1000; /* one batch per segment */
+        log_fixture_open(&fixture, true, 0);
+        log_follow(fixture.log);
+        assert_int_equal(take_batch_at(&fixture, 0).outcome, APPEND_OK);
+        add_to(&answer, bases[i], 1);
+        pthread_mutex_lock(&fixture.log->seal_lock); /* holds up the seal */
+        (void)take(&fixture, &answer, 1);
+        appended = take(&fixture, &answer, 1).end_offset == bases[i] + 3;
+        recovered = end_after_kill(&fixture);
+        pthread_mutex_unlock(&fixture.log->seal_lock);
+        assert_int_equal(fixture.log->segment_count, 2);
+        assert_int_equal(recovered, appended ? bases[i] + 3 : 3);
+        if (!appended)
+            assert_int_equal(take_batch_at(&fixture, bases[i]).outcome, APPEND_OK);
+        assert_true(appended || bases[i] > INT32_MAX);
+        log_fixture_close(&fixture);
+        assert_int_equal(end_after_kill(&fixture), bases[i] + 3);
+        log_fixture_free(&fixture);
+    }
+}
+
+static void a_gap_is_not_crossed_while_the_disk_has_no_room_for_the_seal(void **state)
+{
+    const int64_t base = INT64_C(9000000000);
+    struct log_fixture fixture;
+
+    (void)state;
+    log_fixture_init(&fixture);
+    log_fixture_open(&fixture, true, 0);
+    log_follow(fixture.log);
+    assert_int_equal(take_batch_at(&fixture, 0).outcome, APPEND_OK);
+    failing.pwritev_errno = ENOSPC;
+    assert_int_equal(take_batch_at(&fixture, base).outcome, APPEND_NO_SPACE);
+    failing.pwritev_errno = 0;
+    assert_int_equal(log_offsets(fixture.log).end, 3);
+    assert_int_equal(take_batch_at(&fixture, base).outcome, APPEND_OK);
+    assert_int_equal(end_after_kill(&fixture), base + 3);
+    log_fixture_free(&fixture);
+}
+
 /* Compaction can remove more offsets than a segment can span, before the first record or between two. */
 static void a_gap_beyond_32_bits_survives_a_restart(void **state)
 {
     const int64_t first = INT64_C(3000000000), second = INT64_C(9000000000);
-    struct answer answer = {.size_bytes = 0};
     struct log_replicated append;
     struct log_fixture fixture;
 
@@ -360,9 +437,8 @@ static void a_gap_beyond_32_bits_survives_a_restart(void **state)
     fixture.config.delete_expired = true;
     fixture.config.retention_ms = 1000;
     log_fixture_open(&fixture, true, 0);
-    add_to(&answer, first, 1);
-    add_to(&answer, second, 1);
-    append = take(&fixture, &answer, 1);
+    assert_int_equal(take_batch_at(&fixture, first).outcome, APPEND_OK);
+    append = take_batch_at(&fixture, second);
     assert_int_equal(append.outcome, APPEND_OK);
     for (int clean = 1; clean >= 0; clean--) {
         log_fixture_close(&fixture);
@@ -390,6 +466,8 @@ int main(void)
         cmocka_unit_test(a_batch_with_a_damaged_offset_or_epoch_is_not_stored),
         cmocka_unit_test(a_short_message_of_an_old_format_is_named),
         cmocka_unit_test(a_gap_beyond_32_bits_survives_a_restart),
+        cmocka_unit_test(a_kill_before_the_seal_loses_no_batch_after_a_gap),
+        cmocka_unit_test(a_gap_is_not_crossed_while_the_disk_has_no_room_for_the_seal),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
