@@ -1,4 +1,5 @@
-/* Appending what append_check.c let through: producers' sequences, offsets, the bytes, publication. */
+/* Appends the batches that append_check.c has accepted: checks producer sequences, assigns offsets, writes
+ * the bytes and publishes them. */
 #include "broker/log/append.h"
 
 #include "broker/log/files/log_dir.h"
@@ -8,10 +9,10 @@
 
 #include <stdlib.h>
 
-#define TOGETHER_MAX LANDING_PARTS_MAX /* batches of one write */
+#define TOGETHER_MAX LANDING_PARTS_MAX /* the most batches in one write */
 
-/* Whether the transaction that the batch would open has ended since its coordinator was asked: nobody would
- * end it again. */
+/* Whether the transaction that the batch would open has ended since it was verified with the coordinator.
+ * No marker would ever end it again. */
 static bool comes_too_late(const struct log *log, const struct append_batch *batch)
 {
     const struct log_append *append = batch->append;
@@ -22,7 +23,8 @@ static bool comes_too_late(const struct log *log, const struct append_batch *bat
            producer_state_guard(log->producers, producer_id) != append->txn_guard;
 }
 
-/* Idempotence and transactions.  append_lock.  False: refused or a duplicate, the outcome is set. */
+/* Checks idempotence and transaction state. Returns false, with the outcome set, if the batch is refused
+ * or is a duplicate. The caller holds append_lock. */
 static bool check_producer(struct log *log, struct append_batch *batch)
 {
     struct log_append *append = batch->append;
@@ -47,7 +49,8 @@ static bool check_producer(struct log *log, struct append_batch *batch)
         append->base_offset = duplicate.base_offset;
         append->end_offset = duplicate.last_offset + 1;
         append->append_time_ms = duplicate.timestamp_ms;
-        /* the first attempt may still wait for the disk: a retry must not be acknowledged before it */
+        /* The first attempt may still be waiting for its flush, and the retry must not be acknowledged
+         * earlier. */
         append->wait_for_flush =
             log->config.flush_messages != INT64_MAX && log->recovery_point < append->end_offset;
         return false;
@@ -115,7 +118,7 @@ static void fail_write(struct log *log, struct log_append *append, enum pst_stat
         append_refuse(append, APPEND_NO_SPACE, "no space left on the device");
         return;
     }
-    if (status == PST_NOMEM || status == PST_FULL) { /* of memory, or of leader epochs */
+    if (status == PST_NOMEM || status == PST_FULL) { /* out of memory, or too many leader epochs */
         append_refuse(append, APPEND_NOMEM, NULL);
         return;
     }
@@ -136,16 +139,16 @@ static void update_producers(struct log *log, struct segment *segment, const str
             producer_state_update_marker(log->producers, &batch->info, &batch->marker, &aborted, &is_aborted);
         if (status == PST_OK && is_aborted)
             status = log_note_aborted(log, segment, &aborted);
-        if (status != PST_OK) /* the index would hide an aborted transaction: nobody may read on */
+        if (status != PST_OK) /* the index would hide an aborted transaction, so reads must stop */
             log_fail(log, "transaction index", status);
     } else if ((batch->info.attributes & RECORD_BATCH_CONTROL) == 0) {
         status = producer_state_update(log->producers, &batch->info);
-        BUG_ON(status != PST_OK); /* the check has reserved what this needs */
+        BUG_ON(status != PST_OK); /* check_producer has reserved the memory */
     }
     atomic_store(&log->first_unstable, producer_state_first_unstable(log->producers));
 }
 
-/* The bytes are in the file: make them visible. */
+/* Makes a batch visible to readers once its bytes are in the file. */
 static void publish_batch(struct log *log, struct segment *segment, const struct append_batch *batch,
                           int64_t position)
 {
@@ -165,7 +168,7 @@ static void publish_batch(struct log *log, struct segment *segment, const struct
     atomic_fetch_add(&log->size_bytes, batch->info.size_bytes);
 }
 
-/* Whether flush.messages asks for a flush. */
+/* Counts the batch's records. Returns true if flush.messages requires a flush. */
 static bool note_unflushed(struct log *log, const struct append_batch *batch)
 {
     log->unflushed_records += batch->info.last_offset_delta + 1;
@@ -184,7 +187,8 @@ bool append_publish(struct log *log, const struct append_batch *batch)
 
     update_producers(log, segment, batch);
     publish_batch(log, segment, batch, segment->size_bytes);
-    if (batch->is_marker && atomic_load(&log->high_watermark) < 0) /* one replica: settled at once */
+    /* A standalone log settles the transaction at once. */
+    if (batch->is_marker && atomic_load(&log->high_watermark) < 0)
         log_settle_txns(log);
     return note_unflushed(log, batch);
 }
@@ -250,7 +254,8 @@ enum pst_status append_make_room(struct log *log, const struct record_batch_info
     return status;
 }
 
-/* The active segment takes this batch next.  False: refused, for want of space or because the log fails. */
+/* Prepares the active segment for this batch. Returns false if the batch is refused because the disk is
+ * full or the log has failed. */
 static bool make_segment_room(struct log *log, struct append_batch *batch, int64_t base_offset)
 {
     struct log_append *append = batch->append;
@@ -271,7 +276,8 @@ static bool make_segment_room(struct log *log, struct append_batch *batch, int64
     return true;
 }
 
-/* Whether the log's state admits the batch.  False: the outcome says why. */
+/* Checks the batch against the log's state. Returns false, with the outcome set, if it is not to be
+ * appended. */
 static bool check_state(struct log *log, struct append_batch *batch)
 {
     struct log_append *append = batch->append;
@@ -284,32 +290,32 @@ static bool check_state(struct log *log, struct append_batch *batch)
                (log->role == LOG_LEADS && append->leader_epoch != log->lead_epoch)) {
         append_refuse(append, APPEND_STALE_LEADER, "the partition has another leader, or a new epoch");
     } else if (append->leader_epoch >= 0 && append->leader_epoch < epoch_cache_latest(log->epochs)) {
-        append_refuse(append, APPEND_STALE_LEADER,
-                      "the log already has a later leader epoch"); /* recovery cuts it */
+        /* Recovery would truncate a batch whose leader epoch falls. */
+        append_refuse(append, APPEND_STALE_LEADER, "the log already has a later leader epoch");
     } else {
         return check_producer(log, batch);
     }
     return false;
 }
 
-/* Whether nothing of the log's state could speak against `next` once `last` is in the log. */
+/* Whether `next` is certain to pass the producer checks once `last` is in the log. */
 static bool batch_follows(const struct record_batch_info *last, const struct record_batch_info *next)
 {
     if (next->producer_id < 0)
         return true;
     return next->producer_id == last->producer_id && next->producer_epoch == last->producer_epoch &&
-           next->base_sequence > last->base_sequence && /* not where they begin anew */
+           next->base_sequence > last->base_sequence && /* not across a sequence wraparound */
            next->base_sequence - last->base_sequence == last->last_offset_delta + 1 &&
            ((next->attributes ^ last->attributes) & RECORD_BATCH_TRANSACTIONAL) == 0;
 }
 
-/* How many batches, the first one included, may be written with it; they get their offsets. */
+/* Returns how many batches, including the first, can share one write, and assigns their offsets. */
 static unsigned join_batches(const struct log *log, struct append_batch *batches, unsigned count)
 {
     int64_t position = log_active(log)->size_bytes;
     unsigned joined = 1;
 
-    if (position == 0) /* the first batch says from when on the segment's age counts */
+    if (position == 0) /* the first batch sets the time from which the segment's age counts */
         return 1;
     for (; joined < count; joined++) {
         const struct append_batch *last = &batches[joined - 1];
@@ -326,8 +332,8 @@ static unsigned join_batches(const struct log *log, struct append_batch *batches
     return joined;
 }
 
-/* Appends the first batch, or refuses it, and with it those that can go into the same write.  Returns how
- * many have their outcome.  append_lock. */
+/* Appends or refuses the first batch, together with the batches that can share its write. Returns how many
+ * batches now have an outcome. The caller holds append_lock. */
 static unsigned append_next(struct log *log, struct append_batch *batches, unsigned count)
 {
     struct append_batch *first = &batches[0];
@@ -339,7 +345,7 @@ static unsigned append_next(struct log *log, struct append_batch *batches, unsig
     if (make_segment_room(log, first, log->end_offset)) {
         count = join_batches(log, batches, count);
         status = land(log, batches, count);
-        if (status == PST_NOSPACE && count > 1) { /* there may be room for fewer */
+        if (status == PST_NOSPACE && count > 1) { /* there may be room for one */
             count = 1;
             status = land(log, batches, 1);
         }
@@ -349,7 +355,7 @@ static unsigned append_next(struct log *log, struct append_batch *batches, unsig
             append_end(log, bytes_of(batches, count), count);
             return count;
         }
-        fail_write(log, first->append, status); /* the next append overwrites what was written */
+        fail_write(log, first->append, status); /* the next append overwrites any partial write */
     }
     if (from_client && first->info.producer_id >= 0)
         producer_state_await(log->producers, &first->info);
@@ -381,7 +387,7 @@ uint32_t log_txn_guard(struct log *log, int64_t producer_id)
     return guard;
 }
 
-/* At most TOGETHER_MAX of them. */
+/* `count` is at most TOGETHER_MAX. */
 static void append_together(struct log *log, const struct log_config *config, struct log_append *appends,
                             unsigned count)
 {
@@ -411,7 +417,7 @@ void log_append(struct log *log, struct log_append *appends, unsigned count)
     pthread_mutex_unlock(&log->append_lock);
     for (unsigned i = 0; i < count; i++) {
         appends[i].log_start_offset = start_offset;
-        if (paused) /* before anything is patched */
+        if (paused) /* refuse before the batch is patched */
             append_refuse(&appends[i], APPEND_MOVING, NULL);
     }
     for (unsigned i = 0; i < count && !paused; i += TOGETHER_MAX)

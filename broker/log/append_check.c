@@ -1,4 +1,4 @@
-/* What Kafka's LogValidator checks, in its order, and a topic's own codec. */
+/* The checks of Kafka's LogValidator, in the same order, and recompression to the topic's codec. */
 #include "broker/log/append.h"
 
 #include "broker/log/log_internal.h"
@@ -15,9 +15,9 @@ void append_refuse(struct log_append *append, enum append_outcome outcome, const
     append->append_time_ms = -1;
 }
 
-#define BAD_RECORDS_MAX 1000 /* a million complaints help nobody */
+#define BAD_RECORDS_MAX 1000 /* limits the record errors in one response */
 
-/* Refuses the batch for its records without key, or for those with a timestamp outside. */
+/* Refuses the batch and lists its records that have no key, or those whose timestamp is out of range. */
 static void refuse_records(struct log_append *append, enum append_outcome outcome, int64_t earliest_ms,
                            int64_t latest_ms, const char *text)
 {
@@ -27,7 +27,7 @@ static void refuse_records(struct log_append *append, enum append_outcome outcom
 
     append_refuse(append, outcome, text);
     if (bad == NULL || record_walker_open(append->bytes, append->size_bytes, BATCH_INFLATED_BYTES_MAX,
-                                          &walker) != PST_OK) { /* it is refused all the same */
+                                          &walker) != PST_OK) { /* the batch is refused without the list */
         free(bad);
         return;
     }
@@ -66,7 +66,7 @@ static bool check_header(const struct log_config *config, struct log_append *app
     return false;
 }
 
-/* LogValidator.validateBatch, for what clients may send. */
+/* Corresponds to Kafka's LogValidator.validateBatch. */
 static bool check_batch(struct log_append *append, const struct record_batch_info *info)
 {
     if (info->record_count <= 0 || info->last_offset_delta < 0 ||
@@ -92,7 +92,7 @@ static int64_t time_bound(int64_t now_ms, int64_t span_ms, bool after)
     return __builtin_sub_overflow(now_ms, span_ms, &bound) ? INT64_MIN : bound;
 }
 
-/* The records themselves, and the timestamp the log will carry. */
+/* Checks the records, and sets the timestamp that the batch will have in the log. */
 static bool check_batch_records(const struct log *log, const struct log_config *config,
                                 struct log_append *append, struct record_batch_info *info)
 {
@@ -122,7 +122,7 @@ static bool check_batch_records(const struct log *log, const struct log_config *
             append, APPEND_INVALID_TIMESTAMP, earliest, latest,
             "the timestamp is outside what message.timestamp.before.max.ms and .after.max.ms allow");
     else
-        status = PST_EOF; /* passed */
+        status = PST_EOF; /* all checks passed */
     if (status != PST_EOF)
         return false;
     append->append_time_ms = -1;
@@ -156,7 +156,7 @@ static int copy_headers(const struct record *record, struct record_header **head
     return count;
 }
 
-/* The batch again in the topic's codec.  *ret: malloc'ed. */
+/* Rebuilds the batch with the topic's codec. *ret is malloc'ed. */
 static enum pst_status recompress(const struct log_config *config, const struct log_append *append,
                                   const struct record_batch_info *info, uint8_t **ret, uint32_t *ret_size)
 {

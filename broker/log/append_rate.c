@@ -18,8 +18,8 @@
 /* Every sync write-protects the page at the end, and the next store takes a page fault. */
 #define FLUSH_MESSAGES_MIN 1000
 
-/* So many bytes in one second enlarge the window at once, before the average has caught up.  If the load does
- * not last, the window is cut off again within seconds, usually before any writeback. */
+/* This many bytes in one second enlarge the window at once, before the average has caught up. If the load
+ * does not last, the window is truncated again within seconds, usually before any writeback. */
 #define BURST_BYTES        (INT64_C(128) << 10)
 #define HUGE_BURST_BYTES   (INT64_C(1) << 20)
 
@@ -119,7 +119,7 @@ struct window_plan append_rate_plan(const struct append_rate *rate, const struct
     int64_t most = lesser(terms->allowed_bytes, WINDOW_BYTES_MAX);
     int64_t dirty = dirty_bytes(rate, terms);
     int64_t appends = APPENDS_AHEAD * rate->append_bytes;
-    /* It ends on a huge page boundary, and so may be up to one huge page shorter. */
+    /* The window ends on a huge page boundary, so it may be up to one huge page shorter. */
     int64_t large = lesser(HUGE_PAGE_BYTES + greater(dirty / 2, appends), most);
     bool may_be_large = reaches(most, 2 * HUGE_PAGE_BYTES,
                                 terms->current == WINDOW_HUGE_PAGES || terms->current == WINDOW_ALLOCATED);

@@ -1,5 +1,4 @@
-/* How fast a log is appended to, and which window (window.h) suits that.  Arithmetic only: no system calls.
- *
+/* Measures a log's append rate and chooses the window (window.h) that suits it. Makes no system calls.
  * Threads: the log's append_lock guards a struct append_rate. */
 #ifndef PENSTOCK_BROKER_LOG_APPEND_RATE_H
 #define PENSTOCK_BROKER_LOG_APPEND_RATE_H
@@ -11,10 +10,10 @@
 #define WINDOW_BYTES_MAX (INT64_C(16) << 20) /* about 10 ms of what one event loop can receive */
 #define HUGE_PAGE_BYTES  (INT64_C(2) << 20)
 
-/* All zero: nothing was appended yet.  Times are monotonic. */
+/* All zero before the first append. Times are monotonic. */
 struct append_rate {
     bool started;
-    int64_t last_us;   /* of the last append */
+    int64_t last_us;   /* time of the last append */
     int64_t gap_us;    /* the longest pause between recent appends */
     bool sporadic;     /* the last append was the first, or followed a long pause */
     int64_t second_us; /* when the current second began */
@@ -33,11 +32,11 @@ enum window_kind {
     WINDOW_HUGE_PAGES,
 };
 
-/* What decides a window's kind and size, beside the rate. */
+/* The inputs, besides the rate, that decide a window's kind and size. */
 struct window_terms {
     bool may_map;
-    bool map_always;          /* also where writing is cheaper */
-    int64_t mapped_batch_max; /* bytes, on average */
+    bool map_always;          /* map even where writing is cheaper */
+    int64_t mapped_batch_max; /* largest average batch size to map, in bytes */
     int64_t flush_messages;   /* the topic's settings */
     int64_t flush_ms;
     int64_t allowed_bytes;    /* 0: no window at all */
@@ -53,9 +52,9 @@ struct window_plan {
 /* Counts one append of at least one batch and one record. */
 void append_rate_note(struct append_rate *rate, int64_t now_us, int64_t size_bytes, int64_t batches,
                       int64_t records);
-/* Lets time pass without an append.  Returns whether a new second has begun. */
+/* Advances the time without an append. Returns true if a new second has begun. */
 bool append_rate_advance(struct append_rate *rate, int64_t now_us);
-/* Whether appends have paused for so long that the log gives back its window. */
+/* Whether appends have paused for so long that the log releases its window. */
 bool append_rate_is_quiet(const struct append_rate *rate, int64_t now_us);
 struct window_plan append_rate_plan(const struct append_rate *rate, const struct window_terms *terms);
 

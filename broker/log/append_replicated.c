@@ -1,9 +1,9 @@
-/* Appending what a leader has sent, as it came: offsets, epochs and CRCs are the leader's. */
+/* Appends batches fetched from the leader unchanged, with the leader's offsets, epochs and CRCs. */
 #include "broker/log/append.h"
 #include "broker/log/log_internal.h"
 #include "broker/log/write.h"
 
-/* The next batch of an answer. */
+/* The unprocessed part of a fetch response. */
 struct received {
     const uint8_t *at;
     const uint8_t *end;
@@ -21,7 +21,7 @@ static void refuse_replicated(struct log_replicated *append, enum append_outcome
     append->text = text;
 }
 
-/* Whether a message of format 0 or 1 begins here: it may be shorter than a batch's header. */
+/* Whether a message of format 0 or 1 begins here. Such a message may be shorter than a batch header. */
 static bool is_old_format(const uint8_t *at, size_t length)
 {
     const size_t magic_at = offsetof(struct record_batch_header, magic);
@@ -34,10 +34,10 @@ static bool is_old_format(const uint8_t *at, size_t length)
     return message_bytes >= message_bytes_min && message_bytes <= length - RECORD_BATCH_LOG_OVERHEAD;
 }
 
-/* Returns how many bytes are whole batches that may be appended; the first problem after them sets the
+/* Returns the length of the whole batches that may be appended; the first problem after them sets the
  * outcome. Runs without the lock, because the CRCs take most of the time.
  *
- * The CRC covers neither the base offset nor the leader epoch.  A batch in which one of them jumps ahead is
+ * The CRC covers neither the base offset nor the leader epoch. A batch in which one of them jumps ahead is
  * therefore left out if the next batch contradicts it. */
 static size_t check_received(struct log_replicated *append, int64_t end_offset, int32_t latest_epoch)
 {
@@ -57,11 +57,11 @@ static size_t check_received(struct log_replicated *append, int64_t end_offset, 
                 "the leader has messages in format 0 or 1 here, which Penstock cannot store: keep "
                 "this replica on Apache Kafka until retention or DeleteRecords has removed them");
         else if (status == PST_TRUNCATED || (status == PST_OK && info.size_bytes > left))
-            break; /* an answer ends where its size is reached */
+            break; /* a response may end in a partial batch */
         else if (status != PST_OK)
             refuse_replicated(append, APPEND_CORRUPT, "the header of the batch is damaged");
         else if (info.leader_epoch > append->leader_epoch)
-            break; /* its sender has truncated and changed hands since it was asked */
+            break; /* the sender has truncated and changed leaders since the request */
         else if (!record_batch_crc_fits(rest.at, info.size_bytes))
             refuse_replicated(append, APPEND_CORRUPT, "the CRC of the batch does not fit");
         else if (info.base_offset < next_offset || info.last_offset < info.base_offset ||
@@ -98,7 +98,8 @@ static void fail_replicated(struct log *log, struct log_replicated *append, enum
     }
 }
 
-/* Nothing is refused for its producer: the leader has checked.  append_lock. */
+/* Reserves the producer state for the batch and records its leader epoch. The producer checks refuse
+ * nothing, because the leader has run them. The caller holds append_lock. */
 static enum pst_status expect_batch(struct log *log, const uint8_t *bytes, struct append_batch *batch)
 {
     enum producer_verdict verdict = PRODUCER_OK;
@@ -115,7 +116,8 @@ static enum pst_status expect_batch(struct log *log, const uint8_t *bytes, struc
     return log_note_epoch(log, batch->info.leader_epoch, batch->info.base_offset);
 }
 
-/* The batches that go into the active segment with one write, the first one of them in any case. */
+/* Returns the length of the batches that go into the active segment with one write. The first batch is
+ * always included. */
 static int64_t measure_run(const struct log *log, const struct received *rest,
                            const struct record_batch_info *first)
 {
@@ -123,7 +125,7 @@ static int64_t measure_run(const struct log *log, const struct received *rest,
     int64_t position = log_active(log)->size_bytes;
     struct record_batch_info info;
 
-    if (position == 0) /* the first batch says from when on the segment's age counts */
+    if (position == 0) /* the first batch sets the time from which the segment's age counts */
         return first->size_bytes;
     for (unsigned joined = 1;
          next_received(&next, &info) &&
@@ -133,7 +135,7 @@ static int64_t measure_run(const struct log *log, const struct received *rest,
     return next.at - rest->at;
 }
 
-/* append_lock. */
+/* Writes and publishes one run of batches. The caller holds append_lock. */
 static enum pst_status append_run(struct log *log, struct received *rest, bool *flush)
 {
     struct append_batch batch = {0};
@@ -144,7 +146,7 @@ static enum pst_status append_run(struct log *log, struct received *rest, bool *
     struct iovec run;
 
     if (!next_received(rest, &batch.info))
-        return PST_CORRUPT; /* never: they were checked */
+        return PST_CORRUPT; /* unreachable: the batches were checked */
     status = append_make_room(log, &batch.info, batch.info.base_offset);
     if (status != PST_OK)
         return status;
@@ -156,7 +158,7 @@ static enum pst_status append_run(struct log *log, struct received *rest, bool *
             return PST_CORRUPT;
         status = expect_batch(log, rest->at, &batch);
         if (status != PST_OK)
-            break; /* what has landed beyond the end is overwritten */
+            break; /* the next append overwrites the unpublished bytes */
         *flush |= append_publish(log, &batch);
         rest->at += batch.info.size_bytes;
         count++;
@@ -165,7 +167,7 @@ static enum pst_status append_run(struct log *log, struct received *rest, bool *
     return status;
 }
 
-/* Whether the log's state admits these batches.  append_lock. */
+/* Whether the log's state allows these batches to be appended. The caller holds append_lock. */
 static bool follows_end(struct log *log, struct log_replicated *append, const struct record_batch_info *first)
 {
     log_forget_empty_epochs(log);
@@ -183,7 +185,7 @@ static bool follows_end(struct log *log, struct log_replicated *append, const st
     return false;
 }
 
-/* A log that begins inside of a batch, and is empty, gets the whole batch. */
+/* Whether the log is empty and begins inside this batch. It then stores the whole batch. */
 static bool begins_earlier(struct log *log, const struct record_batch_info *first)
 {
     struct log_offsets offsets = log_offsets(log);

@@ -1,4 +1,4 @@
-/* Group commit: one fdatasync at a time per log serves everybody who waits for what it covers. */
+/* Group commit: a log runs one fdatasync at a time, which completes every waiter whose offset it covers. */
 #include "broker/log/files/log_dir.h"
 #include "broker/log/files/text_file.h"
 #include "broker/log/log_internal.h"
@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-/* Syncs what lies between the recovery point and `end`.  A sync error is final (law 6). */
+/* Syncs the segments between the recovery point and `end`. A sync error is final (law 6). */
 static enum pst_status sync_segments(struct log *log, int64_t end, bool sync_dir)
 {
     int64_t from = log->recovery_point;
@@ -27,10 +27,10 @@ static enum pst_status sync_segments(struct log *log, int64_t end, bool sync_dir
     if (segments == NULL)
         return PST_NOMEM;
     for (unsigned i = 0; i < count; i++) {
-        int fd = segments[i]->fd; /* closed: everything in it was synced before */
+        int fd = segments[i]->fd; /* a closed segment was synced before it was closed */
 
         if (status == PST_OK && fd >= 0 && log->env.files->fdatasync(fd) != 0)
-            status = PST_IO; /* whatever errno says: the pages may be marked clean now */
+            status = PST_IO; /* whatever errno is: the kernel may have marked the pages clean */
         if (status == PST_OK && txn_index_flush(segments[i]->txns) != PST_OK)
             status = PST_IO;
         segment_unref(segments[i]);
@@ -67,7 +67,7 @@ enum pst_status log_save_epochs(struct log *log)
     return status;
 }
 
-/* sync_lock. */
+/* The caller holds sync_lock. */
 static enum pst_status sync_locked(struct log *log, int64_t end)
 {
     enum pst_status status;
@@ -88,7 +88,7 @@ static enum pst_status sync_locked(struct log *log, int64_t end)
         pthread_mutex_lock(&log->flush_lock);
         log->dir_dirty |= sync_dir;
         pthread_mutex_unlock(&log->flush_lock);
-        atomic_store(&log->unflushed_since_ms, 1); /* due at once, again */
+        atomic_store(&log->unflushed_since_ms, 1); /* makes the flush due at the next tick */
         return status;
     }
     if (status != PST_OK) {
@@ -101,7 +101,7 @@ static enum pst_status sync_locked(struct log *log, int64_t end)
     if (status == PST_OK)
         atomic_store(&log->recovery_point, end);
     if (status != PST_IO)
-        return PST_OK; /* without room for that file a recovery begins further back */
+        return PST_OK; /* The epoch file could not be saved, so recovery begins further back. */
     log_fail(log, "saving leader epochs", status);
     return PST_OFFLINE;
 }
@@ -122,12 +122,12 @@ void log_flush_sealed(struct log *log, int64_t end)
 {
     pthread_mutex_lock(&log->sync_lock);
     if (end > log->recovery_point &&
-        end <= log->end_offset) /* else it was flushed, or a truncation has cut it */
+        end <= log->end_offset) /* otherwise it is already flushed, or truncated */
         (void)sync_locked(log, end);
     pthread_mutex_unlock(&log->sync_lock);
 }
 
-/* Removes the waiters whose offset is on disk; after an error, all. */
+/* Removes and returns the waiters whose offset is durable, or all waiters after an error. */
 static struct log_flush_waiter *take_served(struct log *log, enum pst_status status, int64_t end)
 {
     struct log_flush_waiter **link = &log->flush_waiters;
@@ -147,7 +147,7 @@ static struct log_flush_waiter *take_served(struct log *log, enum pst_status sta
     return served;
 }
 
-/* Waiters for more than there is: a truncation has removed it.  flush_lock. */
+/* Removes and returns the waiters whose records were truncated. The caller holds flush_lock. */
 static struct log_flush_waiter *take_lost(struct log *log)
 {
     int64_t end = atomic_load_explicit(&log->end_offset, memory_order_acquire);
@@ -178,7 +178,7 @@ static void tell_flushed(struct log_flush_waiter *waiters, enum pst_status statu
     }
 }
 
-/* Thread: a syncer. */
+/* Runs on a syncer. */
 static void flush_job(struct worker_job *job)
 {
     struct log *log = CONTAINER_OF(job, struct log, flush_job);
@@ -200,7 +200,7 @@ static void flush_job(struct worker_job *job)
         pthread_cond_broadcast(&log->flush_idle);
     }
     pthread_mutex_unlock(&log->flush_lock);
-    if (again) /* nobody else touches the job while flush_busy */
+    if (again) /* no other thread touches the job while flush_busy is set */
         workers_submit(log->env.syncers, &log->flush_job);
 }
 
@@ -258,7 +258,7 @@ void log_tick(struct log *log)
     int64_t flush_ms;
 
     if (pthread_mutex_trylock(&log->append_lock) != 0)
-        return; /* somebody appends: it is not quiet, and the flush can wait for the next tick */
+        return; /* An append is running, so the log is not quiet. The flush can wait for the next tick. */
     flush_ms = log->config.flush_ms;
     window_tick(log);
     pthread_mutex_unlock(&log->append_lock);

@@ -113,7 +113,7 @@ static void log_free(struct log *log)
     free(log);
 }
 
-/* So that partitions filled at the same time do not all roll at the same time. */
+/* Keeps partitions that fill at the same rate from all rolling at the same time. */
 static int64_t roll_jitter_ms(const char *path, const struct log_config *config)
 {
     int64_t segment_ms = log_segment_ms(config);
@@ -160,7 +160,7 @@ static struct log *log_new(const struct log_env *env, struct log_dir *dir, const
     return log;
 }
 
-/* Makes the directory and the topic id in it, or checks the id. */
+/* Creates the directory and its partition.metadata, or checks the topic id in the existing file. */
 static enum pst_status settle_directory(const struct log *log, const struct log_opening *opening,
                                         char **ret_text)
 {
@@ -236,7 +236,7 @@ bool log_append_blocks(const struct log *log, enum compress_codec codec)
     int wanted = atomic_load_explicit(&log->codec, memory_order_relaxed);
 
     if (atomic_load_explicit(&log->active_closed, memory_order_relaxed) || open_files_full())
-        return true; /* a roll opens one, too */
+        return true; /* a roll would open a file too */
     if (atomic_load_explicit(&log->trimming, memory_order_relaxed))
         return true;
     return wanted != LOG_COMPRESSION_PRODUCER && wanted != (int)codec;
@@ -290,8 +290,8 @@ static unsigned count_jobs(struct log *log)
     return jobs;
 }
 
-/* A log that rolls faster than its segments are sealed collects open files.  It waits as long as seals end:
- * they may need this very worker. */
+/* A log that rolls faster than its segments are sealed accumulates open files. An append then waits, but
+ * only while seals keep finishing, because they may need the worker that is waiting. */
 #define SEAL_WAITS   100u
 #define SEAL_WAIT_US 5000
 
@@ -329,18 +329,18 @@ unsigned log_list_files(struct log *log, uint64_t *to, unsigned count_max)
     return count;
 }
 
-#define CLOSED_AT_ONCE 32u /* segments whose files are taken under the lock, and closed after it */
+#define CLOSED_AT_ONCE 32u /* segments whose descriptors are taken under the lock and closed after it */
 
 struct closing {
     uint64_t used_until;
     unsigned count_max;
-    unsigned next;   /* segment to look at */
-    bool active_too; /* the append_lock is held */
+    unsigned next;   /* index of the next segment to examine */
+    bool active_too; /* the active segment may be closed: append_lock is held */
     bool unsynced;
     int fds[CLOSED_AT_ONCE][SEGMENT_OPEN_FILES];
 };
 
-/* state_lock. */
+/* Takes the descriptors of idle, synced segments. The caller holds state_lock. */
 static unsigned take_unused(struct log *log, struct closing *closing)
 {
     int64_t synced = log_offsets(log).recovery_point;
@@ -372,7 +372,8 @@ static unsigned close_unused(struct log *log, struct closing *closing)
 
     closing->next = 0;
     closing->unsynced = false;
-    closing->active_too = pthread_mutex_trylock(&log->append_lock) == 0; /* else it is in use */
+    /* If the lock is taken, the active segment is in use. */
+    closing->active_too = pthread_mutex_trylock(&log->append_lock) == 0;
     do {
         pthread_mutex_lock(&log->state_lock);
         taken = take_unused(log, closing);
@@ -397,7 +398,7 @@ unsigned log_close_files(struct log *log, uint64_t used_until, unsigned count_ma
     return closed;
 }
 
-/* ---- giving up segments ---- */
+/* ---- deleting segments ---- */
 
 void log_discard_file(struct log *log, int64_t base_offset, const char *suffix)
 {
@@ -445,7 +446,7 @@ void log_discard_segments(struct log *log, struct segment **taken, unsigned coun
         segment_keep_files(taken[i]);
         for (size_t k = 0; k < sizeof suffixes / sizeof suffixes[0] && !log->offline; k++)
             log_discard_file(log, taken[i]->base_offset, suffixes[k]);
-        taken[i]->replaced = true; /* a seal that comes late writes no index for it */
+        taken[i]->replaced = true; /* a late seal must not write its indexes */
         segment_unref(taken[i]);
     }
     free(taken);
@@ -453,8 +454,8 @@ void log_discard_segments(struct log *log, struct segment **taken, unsigned coun
 
 /* ---- offsets ---- */
 
-/* In an order in which what is read later may be newer: a transaction is noted before its records are
- * published, and settled after its marker is below the high watermark. */
+/* The order of the loads matters, because later loads may see newer values. A transaction is recorded
+ * before its records are published, and settled after the high watermark has passed its marker. */
 struct log_offsets log_offsets(const struct log *log)
 {
     struct log_offsets offsets;
@@ -466,7 +467,7 @@ struct log_offsets log_offsets(const struct log *log)
     unstable = atomic_load_explicit(&log->first_unstable, memory_order_acquire);
     if (offsets.high_watermark < 0 || offsets.high_watermark > offsets.end)
         offsets.high_watermark = offsets.end;
-    if (unstable >= 0 && unstable < offsets.start) /* the first records of an open transaction are gone */
+    if (unstable >= 0 && unstable < offsets.start) /* the open transaction's first records were deleted */
         unstable = offsets.start;
     offsets.last_stable =
         unstable >= 0 && unstable < offsets.high_watermark ? unstable : offsets.high_watermark;
@@ -522,7 +523,7 @@ void log_epoch_end(struct log *log, int32_t epoch, int32_t current_epoch, int32_
     pthread_mutex_unlock(&log->state_lock);
     if (*ret_end_offset >= 0 || epoch < 0 || epoch > current_epoch)
         return;
-    /* no record of the current epoch yet: every earlier one ends here */
+    /* The current epoch has no record yet, so every earlier epoch ends here. */
     *ret_epoch = latest == NO_EPOCH ? epoch : latest;
     *ret_end_offset = end;
 }
@@ -548,7 +549,7 @@ int32_t log_latest_epoch(const struct log *log)
     return epoch;
 }
 
-#define EXPIRE_STEP_MAX 256u /* producers looked at in one go */
+#define EXPIRE_STEP_MAX 256u /* producers examined per hold of the lock */
 
 void log_expire_producers(struct log *log)
 {
@@ -614,7 +615,8 @@ enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_st
         atomic_store(&log->start_offset, offset);
         log->closed_end = -1;
         pthread_mutex_lock(&log->state_lock);
-        epoch_cache_truncate_from_start(log->epochs, offset); /* saved with the next epoch or at the close */
+        /* The file is saved with the next epoch, or when the log is closed. */
+        epoch_cache_truncate_from_start(log->epochs, offset);
         pthread_mutex_unlock(&log->state_lock);
         while (count + 1 < log->segment_count && log->segments[count + 1]->base_offset <= offset)
             log_dir_note_deleted(log->dir, LOG_DELETED_ON_REQUEST, log->segments[count++]->size_bytes);
@@ -629,7 +631,7 @@ enum pst_status log_raise_start(struct log *log, int64_t offset, int64_t *ret_st
 
 /* ---- closing and deleting ---- */
 
-/* Waits until no job of this log is under way and none will start. */
+/* Waits until no job of this log is running or queued. */
 static void wait_for_jobs(struct log *log)
 {
     pthread_mutex_lock(&log->flush_lock);
@@ -651,7 +653,7 @@ enum pst_status log_write_snapshot(struct log *log, int64_t offset)
     return status;
 }
 
-/* What the next start may trust. */
+/* Writes the files that the next start trusts after a clean shutdown. */
 static enum pst_status settle_files(struct log *log)
 {
     enum pst_status status = log_flush(log);
@@ -662,7 +664,7 @@ static enum pst_status settle_files(struct log *log)
         status = segment_write_indexes(log_active(log));
     if (status == PST_OK && log->end_offset > 0)
         status = log_write_snapshot(log, log->end_offset);
-    if (status == PST_OK) /* those of earlier stops, inside the active segment */
+    if (status == PST_OK) /* remove the snapshots that earlier shutdowns left in the active segment */
         status = producer_snapshot_remove(log->env.files, log->path, log_active(log)->base_offset + 1,
                                           log->end_offset);
     if (status == PST_OK)
@@ -681,7 +683,8 @@ enum pst_status log_pause(struct log *log)
     pthread_mutex_unlock(&log->append_lock);
     wait_for_jobs(log);
     window_close(window);
-    pthread_mutex_lock(&log->files_lock); /* until it goes on: nobody gives up or replaces segments */
+    /* Held until log_resume or log_retire, so that no segment is deleted or replaced. */
+    pthread_mutex_lock(&log->files_lock);
     if (log_is_offline(log))
         status = PST_OFFLINE;
     else if (log->closed_end != log->end_offset)
@@ -713,7 +716,8 @@ enum pst_status log_close(struct log *log)
     window_close(window_take(log));
     if (log_is_offline(log))
         status = PST_OFFLINE;
-    else if (!log->paused && log->closed_end != log->end_offset) /* thousands of idle ones stop at once */
+    /* An unchanged log writes nothing: thousands of idle logs may close at once. */
+    else if (!log->paused && log->closed_end != log->end_offset)
         status = settle_files(log);
     log_free(log);
     return status;

@@ -1,4 +1,4 @@
-/* Which aborted transactions a consumer must know of to leave them out. */
+/* Finds the aborted transactions that a read_committed consumer needs in order to skip their records. */
 #include "broker/log/log_fetch.h"
 
 #include "broker/log/log_internal.h"
@@ -6,9 +6,10 @@
 
 #include <stdlib.h>
 
-/* The segment with aborted transactions that comes next, from the one that holds `at` on; *ret_next is where
- * later ones begin, INT64_MAX: there are none.  Referenced; NULL: no more aborted transactions.  Whoever
- * reads a log to its end walks its segments once, and not again for each of them. */
+/* Returns the first segment with aborted transactions, from the one that holds `at` on, with a reference;
+ * NULL if there is none. *ret_next is the base offset of the segment after it, or INT64_MAX. The range
+ * without aborts is cached, so a consumer that reads the whole log walks the segment list once, not once
+ * per segment. */
 static struct segment *next_with_aborted(struct log *log, int64_t at, int64_t *ret_next)
 {
     struct segment *found = NULL;
@@ -40,7 +41,7 @@ static struct segment *next_with_aborted(struct log *log, int64_t at, int64_t *r
     return found;
 }
 
-/* Without its index nobody can tell which of the records count. */
+/* A missing or damaged index fails the read, because aborted records would pass for committed ones. */
 static enum pst_status find_in(struct log *log, const struct segment *segment, int64_t offset,
                                int64_t end_offset, struct txn_index_found *found)
 {
@@ -98,8 +99,8 @@ enum pst_status log_aborted_txns(struct log *log, int64_t offset, int64_t end_of
     return status;
 }
 
-/* An offset above all records of the slice: of the first indexed append after it, or where the next segment
- * begins. */
+/* Returns an offset above all records of the slice: that of the first index entry after it, or the end of
+ * its segment. */
 static int64_t end_of_slice(struct log *log, const struct log_slice *slice)
 {
     const struct segment *segment = slice->segment;
@@ -136,7 +137,7 @@ static void drop_slice(struct log_fetch *fetch)
 
 enum pst_status log_fetch(struct log *log, struct log_fetch *fetch)
 {
-    uint32_t refused = UINT32_MAX; /* a slice as long as this has too many */
+    uint32_t refused = UINT32_MAX; /* a slice of this length had too many aborted transactions */
 
     fetch->aborted = NULL;
     fetch->aborted_count = 0;
@@ -154,7 +155,7 @@ enum pst_status log_fetch(struct log *log, struct log_fetch *fetch)
             return PST_OK;
         drop_slice(fetch);
         if (status == PST_NOMEM)
-            return PST_AGAIN; /* a worker closes files that others have left open */
+            return PST_AGAIN; /* the retry on a worker closes idle files first */
         if ((status != PST_OK && status != PST_FULL) || length >= refused)
             return status;
         refused = length;

@@ -2,7 +2,7 @@
 
 #include "broker/log/log_internal.h"
 
-#define MARK_BYTES           (INT64_C(8) << 20) /* of batches between two marks */
+#define MARK_BYTES           (INT64_C(8) << 20) /* appended between two checkpoints */
 #define MARKS_IN_SEGMENT_MIN 4
 
 static void drop_mark(struct producer_mark *mark)

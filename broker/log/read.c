@@ -1,4 +1,4 @@
-/* Reading: slices by offset, offsets by time. */
+/* Reads a log: finds slices by offset, and offsets by time. */
 #include "broker/log/files/listing.h"
 #include "broker/log/files/log_dir.h"
 #include "broker/log/log_fetch.h"
@@ -13,18 +13,18 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* A slice this close to the end of the log is in the page cache for sure. */
+/* A slice this close to the log end is assumed to be in the page cache. */
 #define HOT_TAIL_BYTES   (16u * 1024 * 1024)
 
 #define NO_ROOM_PAUSE_US 1000
 
-/* A place to start scanning from. */
+/* A position from which to scan for an offset. */
 struct place {
     struct segment *segment; /* referenced */
     int64_t position;
-    uint32_t batch_bytes; /* of the batch there, when it is known to hold the offset; 0: scan on */
-    int64_t size_bytes;   /* of the segment, published */
-    int64_t next_offset;  /* where the next segment begins, INT64_MAX: it is the active one */
+    uint32_t batch_bytes; /* size of the batch there if it is known to hold the offset; 0: a scan is needed */
+    int64_t size_bytes;   /* published size of the segment */
+    int64_t next_offset;  /* base offset of the next segment; INT64_MAX for the active one */
 };
 
 static bool find_in_tail(const struct log *log, int64_t offset, struct place *place)
@@ -42,8 +42,8 @@ static bool find_in_tail(const struct log *log, int64_t offset, struct place *pl
     return false;
 }
 
-/* A reader that goes no further than the high watermark may be a consumer, which keeps what it got.
- * state_lock. */
+/* A reader that stays below the high watermark may be a consumer, whose bytes must never change. The
+ * caller holds state_lock. */
 static void note_consumed(struct log *log, int64_t end_offset)
 {
     int64_t high_watermark = atomic_load_explicit(&log->high_watermark, memory_order_relaxed);
@@ -52,8 +52,8 @@ static void note_consumed(struct log *log, int64_t end_offset)
         log->consumed = end_offset;
 }
 
-/* For a reader that may see what lies below end_offset.  PST_AGAIN: the segment is closed or its indexes are
- * not in memory (log_read_warm changes that); PST_OUT_OF_RANGE: given up by now. */
+/* Finds where to scan for a reader that may read up to end_offset. Returns PST_AGAIN if the segment is
+ * closed or its indexes are not loaded (see log_read_warm), and PST_OUT_OF_RANGE if it has been deleted. */
 static enum pst_status find_read_place(struct log *log, int64_t offset, int64_t end_offset, struct place *ret)
 {
     enum pst_status status = PST_OK;
@@ -70,7 +70,7 @@ static enum pst_status find_read_place(struct log *log, int64_t offset, int64_t 
     ret->segment->file_used = open_files_clock();
     ret->batch_bytes = 0;
     if (ret->segment->base_offset > offset)
-        status = PST_OUT_OF_RANGE; /* the log start was raised since the caller looked */
+        status = PST_OUT_OF_RANGE; /* the log start was raised after the caller's check */
     else if (ret->segment->missing)
         status = PST_CORRUPT;
     else if (ret->segment->fd < 0)
@@ -89,7 +89,8 @@ static enum pst_status find_read_place(struct log *log, int64_t offset, int64_t 
     return status;
 }
 
-/* From an index place to the batch that holds `offset` (or the next one, in a log with holes). */
+/* Scans from an index position to the batch that holds `offset`, or to the next batch if the log has a gap
+ * there. */
 static enum pst_status scan_to(const struct place *place, int64_t offset, bool wait, int64_t *ret_position,
                                uint32_t *ret_batch_bytes)
 {
@@ -101,7 +102,7 @@ static enum pst_status scan_to(const struct place *place, int64_t offset, bool w
 
         position += batch.size_bytes;
         status = segment_read_header(place->segment, position, place->size_bytes, wait, &batch);
-        if (status == PST_CORRUPT) /* the rest of the log is as good as it was */
+        if (status == PST_CORRUPT) /* the rest of the log stays readable */
             LOG_ERROR(
                 "log.damaged", "file=%s position_bytes=%" PRId64 " reading_offset=%" PRId64 " reason=\"%s\"",
                 place->segment->path, position, offset,
@@ -114,7 +115,8 @@ static enum pst_status scan_to(const struct place *place, int64_t offset, bool w
     return PST_OK;
 }
 
-/* Where the segment begins that follows the one for `offset`.  PST_EOF: there is none. */
+/* Finds the base offset of the segment after the one that holds `offset`. Returns PST_EOF if there is
+ * none. */
 static enum pst_status next_segment_start(struct log *log, int64_t offset, int64_t *ret_offset)
 {
     enum pst_status status = PST_EOF;
@@ -122,7 +124,7 @@ static enum pst_status next_segment_start(struct log *log, int64_t offset, int64
 
     pthread_mutex_lock(&log->state_lock);
     next = log_segment_index(log, offset);
-    if (log->segments[next]->base_offset <= offset) /* else its own was given up meanwhile */
+    if (log->segments[next]->base_offset <= offset) /* otherwise that segment was deleted meanwhile */
         next++;
     if (next < log->segment_count) {
         *ret_offset = log->segments[next]->base_offset;
@@ -132,7 +134,7 @@ static enum pst_status next_segment_start(struct log *log, int64_t offset, int64
     return status;
 }
 
-/* Where the segment ends for a reader who may see what lies below end_offset. */
+/* Returns the position in the segment at which a reader limited to end_offset has to stop. */
 static int64_t last_position_before(struct log *log, const struct place *place, int64_t end_offset, bool wait,
                                     enum pst_status *status)
 {
@@ -147,14 +149,14 @@ static int64_t last_position_before(struct log *log, const struct place *place, 
     end.position = place->segment->indexes_loaded ? segment_find(place->segment, end_offset - 1) : 0;
     pthread_mutex_unlock(&log->state_lock);
     *status = scan_to(&end, end_offset, wait, &position, &batch_bytes);
-    if (*status == PST_EOF) { /* everything in this segment lies below */
+    if (*status == PST_EOF) { /* the whole segment is below end_offset */
         *status = PST_OK;
         return place->size_bytes;
     }
     return position;
 }
 
-/* How much of [from, bound) the slice takes. */
+/* Returns how many bytes of [from, bound) go into the slice. */
 static uint32_t cut_slice(struct log *log, const struct place *place, int64_t from, uint32_t first_bytes,
                           int64_t bound, const struct log_fetch *fetch)
 {
@@ -188,17 +190,17 @@ static enum pst_status read_log_slice(struct log *log, int64_t offset, struct lo
     batch_bytes = place.batch_bytes;
     if (batch_bytes == 0)
         status = scan_to(&place, offset, false, &position, &batch_bytes);
-    if (status == PST_EOF) { /* compaction left nothing from `offset` on in this one */
+    if (status == PST_EOF) { /* compaction left nothing from `offset` on in this segment */
         status = next_segment_start(log, place.segment->base_offset, &offset);
         segment_unref(place.segment);
         if (status != PST_OK)
-            return PST_OK; /* nothing yet */
+            return PST_OK; /* nothing to read yet */
         return offset >= fetch->end_offset ? PST_OK : read_log_slice(log, offset, fetch);
     }
     if (status != PST_OK)
         goto done;
     bound = last_position_before(log, &place, fetch->end_offset, false, &status);
-    if (status != PST_OK || bound <= position) /* the batch is not readable as a whole yet */
+    if (status != PST_OK || bound <= position) /* the batch is not entirely below end_offset yet */
         goto done;
     fetch->readable_bytes = fetch->end_offset > place.next_offset ? INT64_MAX : bound - position;
     fetch->slice.length_bytes = cut_slice(log, &place, position, batch_bytes, bound, fetch);
@@ -219,7 +221,7 @@ done:
     return status;
 }
 
-/* What a read has come to: an error of the disk is final. */
+/* Maps the status of a read. An I/O error takes the log offline. */
 static enum pst_status read_ended(struct log *log, enum pst_status status)
 {
     if (status != PST_IO)
@@ -254,9 +256,9 @@ enum pst_status log_read(struct log *log, int64_t offset, int64_t end_offset, ui
     return status;
 }
 
-/* ---- what is not in memory ---- */
+/* ---- loading segments and indexes ---- */
 
-/* Makes the indexes of `segment` in `to` from the segment itself, which is open. */
+/* Rebuilds the indexes of `segment`, which is open, into `to`. */
 static enum pst_status rebuild_indexes(struct log *log, const struct segment *segment, struct segment *to)
 {
     struct record_batch_info batch;
@@ -273,7 +275,8 @@ static enum pst_status rebuild_indexes(struct log *log, const struct segment *se
                             interval);
         position += batch.size_bytes;
     }
-    if (status == PST_CORRUPT) /* what lies before damage can be found, the rest says so when read */
+    /* Batches before the damage can be found; reads of the rest report the damage. */
+    if (status == PST_CORRUPT)
         return PST_OK;
     if (status != PST_EOF)
         return status;
@@ -281,12 +284,14 @@ static enum pst_status rebuild_indexes(struct log *log, const struct segment *se
     to->indexes_saved = status == PST_OK;
     if (status == PST_IO || status == PST_OK)
         return status;
-    /* no room, or somebody removed the directory: they stay in memory, and the segment can be read */
+    /* The disk is full or the directory was removed. The indexes stay in memory, so the segment is
+     * readable. */
     LOG_WARN("log.index.unsaved", "file=%s reason=\"%s\"", segment->path, pst_status_text(status));
     return PST_OK;
 }
 
-/* Hands the arrays over, unless somebody was faster.  state_lock. */
+/* Moves the index arrays into `segment`, unless another thread has loaded them. The caller holds
+ * state_lock. */
 static void take_indexes(struct log *log, struct segment *segment, struct segment *from)
 {
     if (segment->indexes_loaded)
@@ -329,7 +334,8 @@ enum pst_status log_load_indexes(struct log *log, struct segment *segment)
     return status;
 }
 
-/* Somebody removed it while it was closed.  Like damage it costs what was in it, and nothing else. */
+/* Another process removed the file while it was closed. As with damage, only this segment's records are
+ * lost. */
 static void note_missing(struct log *log, struct segment *segment)
 {
     LOG_ERROR("log.damaged", "file=%s reason=\"it is not there any more\"", segment->path);
@@ -339,8 +345,9 @@ static void note_missing(struct log *log, struct segment *segment)
     log_suspect(log, segment->base_offset, true);
 }
 
-/* The segment for `offset`, open and with its indexes in memory; referenced.  Blocks.  PST_CORRUPT: its file
- * is gone; PST_NOMEM: too little memory or too few descriptors just now; PST_OFFLINE. */
+/* Opens the segment for `offset`, loads its indexes and returns it with a reference. Blocks. Returns
+ * PST_CORRUPT if its file is missing, PST_NOMEM if memory or descriptors are short for now, or
+ * PST_OFFLINE. */
 static enum pst_status warm_segment(struct log *log, int64_t offset, struct segment **ret)
 {
     enum pst_status status;
@@ -349,7 +356,7 @@ static enum pst_status warm_segment(struct log *log, int64_t offset, struct segm
 
     log_make_room(log);
     pthread_mutex_lock(
-        &log->files_lock); /* a compaction must not put other files under the segment's names */
+        &log->files_lock); /* Keeps compaction from putting other files under the segment's names. */
     pthread_mutex_lock(&log->state_lock);
     segment = log->segments[log_segment_index(log, offset)];
     segment->file_used = open_files_clock();
@@ -361,7 +368,7 @@ static enum pst_status warm_segment(struct log *log, int64_t offset, struct segm
         note_missing(log, segment);
         status = PST_CORRUPT;
     }
-    txn_index_keep_file(segment->txns); /* a reader of the segment may look there next */
+    txn_index_keep_file(segment->txns); /* a reader of the segment may need it next */
     if (status == PST_OK && !loaded)
         status = log_load_indexes(log, segment);
     pthread_mutex_unlock(&log->files_lock);
@@ -374,7 +381,7 @@ static enum pst_status warm_segment(struct log *log, int64_t offset, struct segm
     segment_unref(segment);
     if (status == PST_CORRUPT || status == PST_NOMEM)
         return status;
-    log_fail(log, "opening a segment", status); /* also where the file system is not ours to read any more */
+    log_fail(log, "opening a segment", status); /* includes a loss of permission to read the files */
     return PST_OFFLINE;
 }
 
@@ -382,23 +389,23 @@ void log_read_warm(struct log *log, int64_t offset, int64_t end_offset)
 {
     enum pst_status status;
 
-    do { /* as log_read does: where compaction left nothing, the next segment has it */
+    do { /* like log_read, continue in the next segment if compaction left nothing here */
         struct segment *segment;
         struct place place;
         int64_t position;
         uint32_t batch_bytes;
 
         status = warm_segment(log, offset, &segment);
-        if (status == PST_NOMEM) /* whoever reads asks again */
+        if (status == PST_NOMEM) /* the reader will retry */
             usleep(NO_ROOM_PAUSE_US);
         if (status != PST_OK)
             return;
         segment_unref(segment);
         if (find_read_place(log, offset, 0, &place) != PST_OK)
             return;
-        status = scan_to(&place, offset, true, &position, &batch_bytes); /* brings the pages in */
+        status = scan_to(&place, offset, true, &position, &batch_bytes); /* loads the pages */
         if (status == PST_OK) {
-            enum pst_status end_status; /* the read itself will meet it */
+            enum pst_status end_status; /* ignored: log_read will get the same error */
 
             last_position_before(log, &place, end_offset, true, &end_status);
             readahead(place.segment->fd, position, 1u << 20);
@@ -410,7 +417,7 @@ void log_read_warm(struct log *log, int64_t offset, int64_t end_offset)
     } while (status == PST_EOF);
 }
 
-/* ---- by time ---- */
+/* ---- searching by time ---- */
 
 static enum pst_status read_segment_batch(const struct segment *segment, int64_t position,
                                           uint32_t size_bytes, uint8_t **ret)
@@ -427,7 +434,7 @@ static enum pst_status read_segment_batch(const struct segment *segment, int64_t
             continue;
         if (n <= 0) {
             free(bytes);
-            return n < 0 ? PST_IO : PST_CORRUPT; /* somebody cut the file */
+            return n < 0 ? PST_IO : PST_CORRUPT; /* another process truncated the file */
         }
         got += (size_t)n;
     }
@@ -435,7 +442,7 @@ static enum pst_status read_segment_batch(const struct segment *segment, int64_t
     return PST_OK;
 }
 
-/* The log start may lie inside a batch: what is below it does not count. */
+/* Searches a batch that contains the log start, and ignores the records below it. */
 static enum pst_status find_time_behind(const uint8_t *bytes, uint32_t size_bytes, int64_t timestamp_ms,
                                         int64_t start_offset, int64_t *ret_offset, int64_t *ret_timestamp_ms)
 {
@@ -454,7 +461,8 @@ static enum pst_status find_time_behind(const uint8_t *bytes, uint32_t size_byte
     return status == PST_EOF ? PST_NOT_FOUND : status;
 }
 
-/* In the first batch, from `offset` on, that reaches the timestamp.  PST_EOF: none in this segment. */
+/* Searches from `position` for the first record that reaches the timestamp. Returns PST_EOF if this
+ * segment has none. */
 static enum pst_status find_time_in(const struct segment *segment, int64_t position, int64_t size_bytes,
                                     int64_t timestamp_ms, int64_t start_offset, int64_t *ret_offset,
                                     int64_t *ret_timestamp_ms, int32_t *ret_epoch)
@@ -496,7 +504,7 @@ static enum pst_status find_time_from(struct log *log, int64_t segment_offset, i
     int64_t max_ms;
     enum pst_status status = warm_segment(log, segment_offset, &segment);
 
-    if (status == PST_CORRUPT) /* its file is gone, the others are not */
+    if (status == PST_CORRUPT) /* this file is missing; go on with the others */
         return next_segment_start(log, segment_offset, ret_next) == PST_OK ? PST_EOF : PST_NOT_FOUND;
     if (status != PST_OK)
         return status;

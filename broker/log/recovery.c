@@ -1,5 +1,5 @@
-/* Opening what a stop has left: trusting a clean one, verifying everything above the recovery point after any
- * other. */
+/* Opens a log's files. They are trusted after a clean shutdown; otherwise everything above the recovery
+ * point is verified. */
 #include "broker/log/files/listing.h"
 #include "broker/log/files/log_dir.h"
 #include "broker/log/files/old_format.h"
@@ -34,22 +34,22 @@ static enum pst_status read_exactly(const struct segment *segment, int64_t posit
     return PST_OK;
 }
 
-/* What a scan of a segment carries along. */
+/* The state of a scan through segments. */
 struct scan {
     struct log *log;
     struct segment *segment;
     int64_t position;
     int64_t next_offset;
-    int64_t offset_limit; /* where the next segment begins: what claims more was never published */
+    int64_t offset_limit; /* base offset of the next segment; a batch that reaches it was never published */
     int32_t epoch;
-    int32_t stored_epoch; /* the latest one that the file of the epochs had */
-    int64_t replay_from;  /* producers know everything below */
+    int32_t stored_epoch; /* the latest epoch in leader-epoch-checkpoint */
+    int64_t replay_from;  /* the producer state covers everything below */
     int64_t snapshot_offset;
-    _Atomic int64_t *verified_bytes; /* NULL: nobody looks */
+    _Atomic int64_t *verified_bytes; /* may be NULL */
     int64_t *cut_bytes;              /* may be NULL */
     bool has_snapshots;
-    bool trusted;     /* found as a clean stop leaves it */
-    bool epochs_lost; /* what is known of them contradicts the batches */
+    bool trusted;     /* the files are as a clean shutdown leaves them */
+    bool epochs_lost; /* the epoch cache is empty or contradicts the batches */
     uint8_t *batch;
     uint32_t batch_capacity;
     bool old_magic;
@@ -72,13 +72,13 @@ static enum pst_status replay_producer(struct scan *scan, const struct record_ba
     status = producer_state_update_marker(log->producers, info, &marker, &aborted, &is_aborted);
     if (status == PST_OK && is_aborted) {
         status = log_note_aborted(log, scan->segment, &aborted);
-        if (status == PST_INVALID) /* it is in there already */
+        if (status == PST_INVALID) /* the index already has this entry */
             status = PST_OK;
     }
     return status;
 }
 
-/* Where batches are verified, they say which epochs there are. */
+/* Adds the epoch of a verified batch to the epoch cache. */
 static enum pst_status note_scanned_epoch(struct scan *scan, const struct record_batch_info *info)
 {
     struct epoch_cache *epochs = scan->log->epochs;
@@ -92,8 +92,8 @@ static enum pst_status note_scanned_epoch(struct scan *scan, const struct record
     return epoch_cache_assign(epochs, info->leader_epoch, info->base_offset, &scan->log->epochs_unsaved);
 }
 
-/* One batch, with everything a torn or stale tail could get wrong.  PST_EOF at the end, PST_CORRUPT where the
- * valid part ends. */
+/* Reads one batch and checks everything that a torn or stale tail could get wrong. Returns PST_EOF at the
+ * end of the file, and PST_CORRUPT where the valid part ends. */
 static enum pst_status scan_batch(struct scan *scan, bool verify)
 {
     struct segment *segment = scan->segment;
@@ -140,7 +140,7 @@ static enum pst_status scan_batch(struct scan *scan, bool verify)
     return status;
 }
 
-/* Whether nothing but a preallocation follows. */
+/* Whether only preallocated zeros follow `position`. */
 static bool ends_in_zeros(const struct segment *segment, int64_t position)
 {
     uint8_t bytes[16384];
@@ -157,9 +157,9 @@ static bool ends_in_zeros(const struct segment *segment, int64_t position)
     return true;
 }
 
-/* Cuts the segment where its valid part ends, before anything is appended.  Nobody reads it yet.  Durably, or
- * else a loss of power might bring back old bytes after new ones; zeros may come back, and syncing what a
- * busy log has written of late takes long. */
+/* Truncates the segment to its valid part, before any append or read. The truncation is synced, or a power
+ * loss could bring back old bytes after new ones. A tail of zeros is not synced: zeros are harmless if
+ * they return, and syncing a busy log's recent writes is slow. */
 static enum pst_status cut_segment_tail(struct log *log, struct segment *segment, int64_t position)
 {
     bool durably = !ends_in_zeros(segment, position);
@@ -174,7 +174,7 @@ static enum pst_status cut_segment_tail(struct log *log, struct segment *segment
     return PST_OK;
 }
 
-/* Segments after a hole belong to a log that no longer reaches them. */
+/* Deletes all but the first `keep` segments, because records are missing before the others. */
 static enum pst_status drop_after(struct log *log, unsigned keep)
 {
     static const char *const suffixes[] = {".log", ".index", ".timeindex", ".txnindex", ".snapshot"};
@@ -190,7 +190,7 @@ static enum pst_status drop_after(struct log *log, unsigned keep)
             if (path == NULL)
                 status = PST_NOMEM;
             else if (log->env.files->unlink(path) != 0 && errno != ENOENT)
-                status = PST_IO; /* a later roll would find it under the name it needs */
+                status = PST_IO; /* a later roll could collide with this file */
             free(path);
         }
         segment_unref(segment);
@@ -200,7 +200,8 @@ static enum pst_status drop_after(struct log *log, unsigned keep)
     return status;
 }
 
-/* Verifies one segment batch by batch, rebuilding its indexes.  *ret_cut: it ended early. */
+/* Verifies one segment batch by batch and rebuilds its indexes. Sets *ret_cut if invalid bytes follow the
+ * valid part. */
 static enum pst_status verify_segment(struct scan *scan, bool *ret_cut)
 {
     struct segment *segment = scan->segment;
@@ -220,7 +221,7 @@ static enum pst_status verify_segment(struct scan *scan, bool *ret_cut)
     return status;
 }
 
-/* Goes through the headers of a trusted segment from what the producers know on. */
+/* Replays the batch headers of a trusted segment into the producer state, from replay_from on. */
 static enum pst_status replay_segment(struct scan *scan, struct segment *segment)
 {
     enum pst_status status = PST_OK;
@@ -231,7 +232,7 @@ static enum pst_status replay_segment(struct scan *scan, struct segment *segment
     scan->epoch = NO_EPOCH;
     if (!segment->indexes_loaded)
         status = segment_load_indexes(segment);
-    if (status != PST_OK && status != PST_CORRUPT) /* a missing one costs a longer way */
+    if (status != PST_OK && status != PST_CORRUPT) /* without an index, scan from the start */
         return status;
     scan->position = segment->indexes_loaded ? segment_find(segment, scan->replay_from) : 0;
     do
@@ -240,14 +241,14 @@ static enum pst_status replay_segment(struct scan *scan, struct segment *segment
     return status == PST_EOF ? PST_OK : status;
 }
 
-/* Producers as they were before segment `end`: a snapshot and the headers after it.  Damage in what was
- * synced is reported and left alone: cutting there would give up everything after it. */
+/* Restores the producer state at the start of segment `end` from a snapshot and the headers after it.
+ * Damage in synced data is reported but not truncated, because that would lose everything after it. */
 static enum pst_status load_producers(struct scan *scan, unsigned end)
 {
     struct log *log = scan->log;
     enum pst_status status = PST_OK;
 
-    producer_state_clear(log->producers); /* an earlier look has gone further */
+    producer_state_clear(log->producers); /* an earlier pass may have replayed further */
     if (scan->has_snapshots)
         status =
             producer_snapshot_load(log->producers, log->env.files, log->path, log->segments[0]->base_offset,
@@ -268,8 +269,8 @@ static enum pst_status load_producers(struct scan *scan, unsigned end)
     return status;
 }
 
-/* What the markers say, written beside the damaged file: a kill before the end leaves that for the next start
- * to find. */
+/* Rebuilds the transaction index from the markers, in a temporary file. If the process is killed first,
+ * the next start finds the damaged file again. */
 static enum pst_status restore_txn_index(struct scan *scan, unsigned index, const char *path,
                                          const char *temporary)
 {
@@ -284,7 +285,7 @@ static enum pst_status restore_txn_index(struct scan *scan, unsigned index, cons
     scan->replay_from = segment->base_offset;
     if (status == PST_OK)
         status = replay_segment(scan, segment);
-    if (status == PST_CORRUPT && !scan->old_magic) /* told when it is read */
+    if (status == PST_CORRUPT && !scan->old_magic) /* the damage is reported when it is read */
         status = PST_OK;
     if (status == PST_OK && txn_index_flush(segment->txns) != PST_OK)
         status = PST_IO;
@@ -294,8 +295,8 @@ static enum pst_status restore_txn_index(struct scan *scan, unsigned index, cons
     return status == PST_OK ? txn_index_renamed(segment->txns, path) : status;
 }
 
-/* Without its index an aborted transaction would pass for a committed one: the markers say it again.  From
- * segment `end` on every index is made anew. */
+/* Rebuilds the damaged transaction indexes before segment `end`; verification rebuilds the later ones.
+ * Without its index entry, an aborted transaction would pass for a committed one. */
 static enum pst_status restore_txn_indexes(struct scan *scan, unsigned end)
 {
     struct log *log = scan->log;
@@ -334,8 +335,8 @@ static char *refusal(const struct segment *segment)
                : text;
 }
 
-/* After a clean stop: the last segment's headers after its last index entry say the end offset. PST_CORRUPT:
- * they do not, look closely. */
+/* After a clean shutdown, finds the end offset from the headers after the last index entry. Returns
+ * PST_CORRUPT if the segment has to be verified after all. */
 static enum pst_status trust_last(struct scan *scan)
 {
     struct segment *last = log_active(scan->log);
@@ -346,20 +347,20 @@ static enum pst_status trust_last(struct scan *scan)
     if (status != PST_OK)
         return status;
     scan->segment = last;
-    scan->replay_from = INT64_MAX; /* done above */
+    scan->replay_from = INT64_MAX; /* load_producers has replayed everything */
     scan->position = segment_find(last, INT64_MAX);
     scan->next_offset = last->base_offset;
     scan->offset_limit = INT64_MAX;
     scan->epoch = NO_EPOCH;
     while ((status = scan_batch(scan, false)) == PST_OK)
         continue;
-    /* The segment has lost whole batches: the producers and the transaction index still know of them. */
+    /* The segment has lost whole batches that the producer state and the transaction index still include. */
     if (status == PST_EOF && scan->snapshot_offset > scan->next_offset)
         return PST_CORRUPT;
     return status == PST_EOF ? PST_OK : status;
 }
 
-/* Their files are opened when somebody wants to read them. */
+/* Adds the listed segments to the log. Their files are opened on first use. */
 static enum pst_status take_segments(struct log *log, const struct listing *listing)
 {
     int64_t now_ms = clock_wall_ms(log->env.clock);
@@ -379,8 +380,9 @@ static enum pst_status take_segments(struct log *log, const struct listing *list
     return status;
 }
 
-/* Whether a seal was completed.  Indexes alone do not say so: a clean stop leaves them, too, and appends go
- * on after it.  What was compacted elsewhere may lack its snapshots. */
+/* Whether the seal of segment i was completed. Indexes do not prove that, because a clean shutdown writes
+ * them too and appends continue afterwards. Segments that another broker compacted may lack their
+ * snapshots. */
 static bool is_sealed(const struct log *log, unsigned i)
 {
     return i + 1 < log->segment_count && segment_has_index(log->segments[i]) &&
@@ -388,8 +390,8 @@ static bool is_sealed(const struct log *log, unsigned i)
             producer_snapshot_exists(log->path, log->segments[i + 1]->base_offset));
 }
 
-/* Whether segment i + 1 goes on where i ended.  Records may be missing on purpose, by compaction: that
- * happens to sealed segments only. */
+/* Whether segment i + 1 continues where segment i ends. Compaction leaves gaps on purpose, but only after
+ * a sealed segment: a follower does not append after such a gap until the seal is complete. */
 static bool next_follows(const struct scan *scan, unsigned i, bool was_sealed, bool cut)
 {
     const struct log *log = scan->log;
@@ -398,7 +400,7 @@ static bool next_follows(const struct scan *scan, unsigned i, bool was_sealed, b
            (was_sealed && !cut);
 }
 
-/* What a roll had started and the stop has interrupted.  The producers are as they were at `end`. */
+/* Completes a seal that the crash interrupted. The producer state is that at `end`. */
 static enum pst_status finish_seal(struct log *log, struct segment *segment, int64_t end)
 {
     enum pst_status status = segment_ready(segment);
@@ -410,16 +412,15 @@ static enum pst_status finish_seal(struct log *log, struct segment *segment, int
     segment->indexes_saved = status == PST_OK;
     if (status == PST_OK)
         status = log_write_snapshot(log, end);
-    segment_close_files(segment); /* there may be thousands */
+    segment_close_files(segment); /* there may be thousands of segments */
     if (status != PST_NOSPACE)
         return status;
     LOG_WARN("log.seal.failed", "path=%s reason=\"%s\"", log->path, pst_status_text(status));
-    return PST_OK; /* what is missing is rebuilt from the log */
+    return PST_OK; /* the missing files are rebuilt from the log */
 }
 
-/* Verifies from the segment of the recovery point on.  Behind the published end of a segment there may be
- * anything: zeros of a preallocation, a batch that was landing.  It is cut; and where records are missing the
- * log ends. */
+/* Verifies the segments from `first` on. Anything may follow the published end of a segment, such as
+ * preallocated zeros or a partly written batch, and is truncated. The log ends where records are missing. */
 static enum pst_status verify_tail(struct scan *scan, unsigned first)
 {
     struct log *log = scan->log;
@@ -440,7 +441,7 @@ static enum pst_status verify_tail(struct scan *scan, unsigned first)
         status = verify_segment(scan, &cut);
         if (status == PST_OK && scan->old_magic)
             return PST_CORRUPT;
-        /* made anew, maybe below the recovery point */
+        /* The index was rebuilt and may lie below the recovery point, where no flush would sync it. */
         if (status == PST_OK && txn_index_flush(segment->txns) != PST_OK)
             status = PST_IO;
         if (cut && scan->cut_bytes != NULL)
@@ -457,8 +458,9 @@ static enum pst_status verify_tail(struct scan *scan, unsigned first)
     return status;
 }
 
-/* The segment of the recovery point.  Where one begins there, the point may be older than the roll, and the
- * segment before it not cut to its end yet: a seal writes the snapshot last. */
+/* Returns the segment that holds the recovery point. If a segment begins exactly there, the checkpoint may
+ * be older than the roll, and the previous segment may not be trimmed yet. A missing snapshot shows that,
+ * because a seal writes it last. */
 static unsigned first_to_verify(const struct log *log, int64_t recovery_point)
 {
     unsigned first = log_segment_index(log, recovery_point);
@@ -507,8 +509,8 @@ static enum pst_status recover_segments(struct scan *scan, const struct log_open
 
 /* ---- leader epochs ---- */
 
-/* With which the segment before `index` ends: that of the first batch here, or of the last one of all; beyond
- * all where it is not known. */
+/* Returns an upper bound for the epochs before segment `index`: the epoch of its first batch, or of the
+ * log's last batch if there is no such segment. Returns INT32_MAX if it is unknown. */
 static int32_t epoch_before(const struct scan *scan, unsigned index)
 {
     const struct log *log = scan->log;
@@ -521,8 +523,8 @@ static int32_t epoch_before(const struct scan *scan, unsigned index)
     return info.leader_epoch;
 }
 
-/* The batches say what the file of the epochs does not, or not yet.  Epochs never fall along a log: a segment
- * need not be read further than to the one with which the next begins. */
+/* Rebuilds the epoch cache from the batch headers. Epochs never fall along a log, so a segment is read
+ * only up to the epoch with which the next one begins. */
 static enum pst_status rebuild_epochs(const struct scan *scan)
 {
     struct log *log = scan->log;
@@ -541,7 +543,7 @@ static enum pst_status rebuild_epochs(const struct scan *scan)
                 status = epoch_cache_assign(log->epochs, info.leader_epoch, info.base_offset,
                                             &log->epochs_unsaved);
         }
-        if (status == PST_EOF || status == PST_CORRUPT) /* at damage: the next segment goes on */
+        if (status == PST_EOF || status == PST_CORRUPT) /* after damage, continue with the next segment */
             status = PST_OK;
         if (segment->sealed)
             segment_close_files(log->segments[i]);
@@ -549,7 +551,8 @@ static enum pst_status rebuild_epochs(const struct scan *scan)
     return status;
 }
 
-/* The file may know of a log start that was raised, and the older checkpoint of that not. */
+/* Whether the epochs begin after `start`. The epoch file may reflect a raised log start that the older log
+ * start checkpoint does not. */
 static bool epochs_begin_late(const struct log *log, int64_t start)
 {
     struct record_batch_info first;
@@ -559,7 +562,8 @@ static bool epochs_begin_late(const struct log *log, int64_t start)
            first.leader_epoch >= 0;
 }
 
-/* What the file says and the batches do not is of records that were lost. */
+/* Reconciles the epoch cache with the batches. Epochs beyond the log end belong to lost records and are
+ * dropped. */
 static enum pst_status settle_epochs(struct scan *scan, int64_t start)
 {
     struct log *log = scan->log;
@@ -598,7 +602,7 @@ static enum pst_status start_empty(struct log *log, int64_t offset)
     return status;
 }
 
-/* segment.ms counts from the first batch; of an empty or unreadable segment there is none. */
+/* segment.ms counts from the first batch. An empty or unreadable segment has no such timestamp. */
 static void note_first_timestamp(struct segment *segment)
 {
     struct record_batch_info batch;
@@ -666,14 +670,14 @@ enum pst_status log_recover(struct log *log, const struct log_opening *opening, 
     if (scan.trusted && (scan.next_offset == 0 || scan.snapshot_offset == scan.next_offset))
         log->closed_end = scan.next_offset;
     if (!scan.trusted &&
-        scan.has_snapshots) { /* those of what was cut would be believed by the next clean start */
+        scan.has_snapshots) { /* The next clean start would trust the snapshots of truncated records. */
         status = producer_snapshot_remove(log->env.files, log->path, scan.next_offset + 1, INT64_MAX);
         if (status != PST_OK)
             return status;
     }
     note_first_timestamp(log_active(log));
     atomic_store(&log->start_offset, start);
-    if (log->cleaned_offset > scan.next_offset) /* what follows would pass for compacted */
+    if (log->cleaned_offset > scan.next_offset) /* otherwise new records would count as compacted */
         atomic_store(&log->cleaned_offset, -1);
     atomic_store(&log->end_offset, scan.next_offset);
     log_settle_txns(log);
@@ -683,7 +687,7 @@ enum pst_status log_recover(struct log *log, const struct log_opening *opening, 
                                    : scan.next_offset;
     if (log->env.replicated)
         atomic_store(&log->high_watermark, log->last_high_watermark);
-    /* what was verified but not synced is synced by the next flush */
+    /* The next flush syncs what was verified but may not be durable. */
     atomic_store(&log->recovery_point, opening->clean                               ? scan.next_offset
                                        : opening->recovery_point < scan.next_offset ? opening->recovery_point
                                                                                     : scan.next_offset);
@@ -691,8 +695,8 @@ enum pst_status log_recover(struct log *log, const struct log_opening *opening, 
         atomic_store(&log->unflushed_since_ms, clock_monotonic_us(log->env.clock) / 1000);
     log_bound_indexes(log);
     sum_sizes(log);
-    atomic_store(&log->active_closed, log_active(log)->fd < 0); /* nobody had to read an empty one */
-    if (opening->clean) /* thousands of partitions may be idle from now on */
+    atomic_store(&log->active_closed, log_active(log)->fd < 0); /* an empty segment was never opened */
+    if (opening->clean)                                         /* thousands of partitions may stay idle */
         log_close_files(log, UINT64_MAX, UINT_MAX);
     return PST_OK;
 }

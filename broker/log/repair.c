@@ -11,17 +11,17 @@
 #include <unistd.h>
 
 #define REPAIR_BUFFER_BYTES (256u << 10)
-#define REPAIR_FILE_SUFFIX  ".repair.tmp" /* a start removes it */
+#define REPAIR_FILE_SUFFIX  ".repair.tmp" /* removed at the next start */
 
 struct log_repair {
     const struct file_ops *files;
     const _Atomic bool *stop;
     char *dir_path;
 
-    /* the log at the time of log_repair_open */
+    /* The state of the log at log_repair_open. */
     struct segment *source;
     int64_t size_bytes;
-    int64_t end_offset; /* of the segment */
+    int64_t end_offset; /* end offset of the segment */
     int64_t log_start;
     int64_t log_end;
     int64_t cleaned_offset;
@@ -30,16 +30,16 @@ struct log_repair {
     bool is_sealed;
 
     struct segment_reader reader;
-    int64_t offset;   /* suspected */
+    int64_t offset;   /* the suspected offset */
     int64_t position; /* where the check starts, then where it has found damage */
 
-    /* the damaged bytes [gap_from, gap_to) and their offsets */
+    /* The damaged bytes [gap_from, gap_to) and their offsets. */
     int64_t gap_from;
     int64_t gap_to;
     struct log_gap gap;
-    bool has_indexes; /* the segment's index files are sound */
+    bool has_indexes; /* the segment's index files are valid */
 
-    /* the new file */
+    /* The new file. */
     char *path;
     _Atomic int fd;
     int64_t added_bytes;
@@ -48,7 +48,7 @@ struct log_repair {
     bool added_txns;
 };
 
-/* ---- suspicions ---- */
+/* ---- suspected damage ---- */
 
 static _Atomic unsigned suspicion_count;
 
@@ -57,8 +57,9 @@ bool log_suspect(struct log *log, int64_t offset, bool is_certain)
     uint64_t none = 0;
     uint64_t value = ((uint64_t)offset + 1) << 1 | is_certain;
 
+    /* A standalone broker never clears this; see log_has_unchecked_damage. */
     if (is_certain)
-        atomic_store(&log->suspicion, value); /* on a standalone broker it stays: log_has_unchecked_damage */
+        atomic_store(&log->suspicion, value);
     if (!log->env.replicated)
         return false;
     if (!is_certain && !atomic_compare_exchange_strong(&log->suspicion, &none, value))
@@ -92,9 +93,10 @@ bool log_take_repaired(struct log *log)
     return atomic_exchange(&log->repaired, false);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
-/* Takes files_lock as a job of the log.  A paused log holds that lock until its move is over. */
+/* Starts a job of the log and takes files_lock. Fails for a paused log, which holds that lock until its
+ * move is over. */
 static enum pst_status enter_repair(struct log *log)
 {
     enum pst_status status;
@@ -117,7 +119,7 @@ static void leave_repair(struct log *log)
     log_job_ended(log);
 }
 
-/* append_lock and state_lock. */
+/* The caller holds append_lock and state_lock. */
 static enum pst_status note_log_state(struct log *log, struct log_repair *repair)
 {
     unsigned index = log_segment_index(log, repair->offset);
@@ -143,7 +145,7 @@ static enum pst_status note_log_state(struct log *log, struct log_repair *repair
     return status;
 }
 
-/* files_lock. */
+/* The caller holds files_lock. */
 static enum pst_status hold_source(struct log *log, struct log_repair *repair)
 {
     enum pst_status status;
@@ -220,7 +222,7 @@ void log_repair_fail(struct log *log)
 
 /* ---- finding the damage ---- */
 
-/* Two batches with the same offset and leader epoch hold the same records, on whichever replica. */
+/* Batches with the same offset and leader epoch hold the same records on every replica. */
 static bool has_our_epoch(const struct log_repair *repair, const struct record_batch_info *batch)
 {
     int32_t epoch = epoch_cache_at(repair->epochs, batch->base_offset);
@@ -251,8 +253,8 @@ static enum pst_status verify_next(struct log_repair *repair, int64_t next_offse
     return PST_OK;
 }
 
-/* Verifies from *position on, through the batch with `until`; both arguments end up behind the last good
- * batch. PST_OK also at the end of the segment. */
+/* Verifies from *position through the batch that holds `until`, and advances both arguments past the last
+ * good batch. Reaching the end of the segment is PST_OK. */
 static enum pst_status verify_run(struct log_repair *repair, int64_t *position, int64_t *next_offset,
                                   int64_t until)
 {
@@ -297,7 +299,7 @@ enum pst_status log_repair_prepare(struct log *log, struct log_repair *repair)
     return status == PST_OK ? PST_AGAIN : status;
 }
 
-/* Ends the gap at `position` if a good batch begins there.  PST_CORRUPT: none does. */
+/* Ends the gap at `position` if a good batch begins there. Returns PST_CORRUPT otherwise. */
 static enum pst_status try_gap_end(struct log_repair *repair, int64_t position)
 {
     struct record_batch_info batch;
@@ -314,7 +316,7 @@ static enum pst_status try_gap_end(struct log_repair *repair, int64_t position)
     return status;
 }
 
-/* The gap ends behind the damaged batch if its length is right, else at an index entry, else with the
+/* The gap ends after the damaged batch if its length is right, else at an index entry, else with the
  * segment. A search for a batch header could find one inside a record's value. */
 static enum pst_status find_gap_end(struct log_repair *repair, const struct segment *indexed)
 {
@@ -330,7 +332,8 @@ static enum pst_status find_gap_end(struct log_repair *repair, const struct segm
     return status == PST_CORRUPT ? PST_OK : status;
 }
 
-/* Only a walk from the start of the segment knows where batches begin.  It steps over earlier damage. */
+/* Walks from the start of the segment, the only sure way to find batch boundaries, and steps over earlier
+ * damage. */
 static enum pst_status find_gap(struct log_repair *repair, const struct segment *indexed)
 {
     enum pst_status status;
@@ -341,7 +344,7 @@ static enum pst_status find_gap(struct log_repair *repair, const struct segment 
         repair->gap_from = repair->gap_to;
         repair->gap.first = repair->gap.end;
         status = verify_run(repair, &repair->gap_from, &repair->gap.first, INT64_MAX);
-        if (status == PST_OK) { /* the batches are whole, so the index has misled the check */
+        if (status == PST_OK) { /* the batches are intact, so a wrong index misled the check */
             repair->gap_to = repair->gap_from;
             repair->gap.end = repair->gap.first;
             repair->has_indexes = false;
@@ -353,7 +356,7 @@ static enum pst_status find_gap(struct log_repair *repair, const struct segment 
     return status;
 }
 
-/* Another object for the files under the source's names. */
+/* Creates a second segment object for the source's file names. */
 static enum pst_status new_twin(const struct log_repair *repair, int64_t size_bytes, bool has_txns,
                                 struct segment **ret)
 {
@@ -441,14 +444,16 @@ static bool fills_gap_exactly(const struct log_repair *repair)
     return repair->added_bytes == repair->gap_to - repair->gap_from;
 }
 
-/* Replicas hold the same bytes, except that each compacts on its own and may start at another offset. */
+/* Whether the fetched batches can replace the damaged ones. Replicas hold the same bytes, except that each
+ * compacts on its own and may start at another offset. */
 static bool may_stand_in(const struct log_repair *repair)
 {
     int64_t first = repair->gap.first > repair->log_start ? repair->gap.first : repair->log_start;
 
     if (fills_gap_exactly(repair))
         return true;
-    /* Compaction here may have dropped an aborted transaction from the index: its records must not return. */
+    /* Local compaction may have dropped an aborted transaction from the index. Its records must not
+     * return. */
     if (repair->added_txns && repair->gap.first < repair->cleaned_offset)
         return false;
     return repair->is_compacted || repair->added_records >= repair->gap.end - first;
@@ -497,14 +502,15 @@ enum pst_status log_repair_finish(struct log_repair *repair)
                                  repair->gap_from + repair->added_bytes);
     if (status != PST_OK)
         return status;
-    if (fstat(repair->source->fd, &info) == 0) /* retention goes by this where records have no timestamps */
+    /* retention uses the file time if the records have no timestamps */
+    if (fstat(repair->source->fd, &info) == 0)
         futimens(repair->fd, (struct timespec[2]){info.st_atim, info.st_mtim});
     return repair->files->fdatasync(repair->fd) == 0 ? PST_OK : pst_status_of_errno(errno);
 }
 
-/* ---- putting it in place ---- */
+/* ---- replacing the segment ---- */
 
-/* They are rebuilt from the segment, also after a crash. */
+/* The indexes are rebuilt from the segment, also after a crash. */
 static enum pst_status remove_stale_indexes(const struct log_repair *repair)
 {
     static const char *const suffixes[] = {".index", ".timeindex"};
@@ -522,7 +528,7 @@ static enum pst_status remove_stale_indexes(const struct log_repair *repair)
     return file_sync_dir(repair->files, repair->dir_path);
 }
 
-/* files_lock. */
+/* The caller holds files_lock. */
 static enum pst_status swap_repaired(struct log *log, struct log_repair *repair, struct segment *repaired)
 {
     struct segment *source = repair->source;
@@ -543,7 +549,7 @@ static enum pst_status swap_repaired(struct log *log, struct log_repair *repair,
     log->segments[log_segment_index(log, source->base_offset)] = repaired;
     source->replaced = true;
     atomic_fetch_add(&log->size_bytes, repaired->size_bytes - source->size_bytes);
-    atomic_fetch_add(&log->cuts, 1); /* a move or a compaction under way starts again */
+    atomic_fetch_add(&log->cuts, 1); /* restarts a move or compaction in progress */
     pthread_mutex_unlock(&log->state_lock);
     pthread_mutex_unlock(&log->append_lock);
     segment_unref(source); /* the list's reference */
@@ -569,7 +575,7 @@ enum pst_status log_repair_commit(struct log *log, struct log_repair *repair)
     if (status == PST_OK)
         status = new_twin(repair, size_bytes, txn_count > 0, &repaired);
     if (status == PST_OK && txn_index_count(repaired->txns) != txn_count)
-        status = PST_INVALID; /* aborted records would count as committed */
+        status = PST_INVALID; /* aborted records would pass for committed ones */
     if (status == PST_OK)
         status = swap_repaired(log, repair, repaired);
     segment_unref(repaired);

@@ -1,4 +1,4 @@
-/* Giving up old segments, by time, by size, and below the log start. */
+/* Deletes old segments: by time, by size, and below the log start offset. */
 #include "broker/log/retention.h"
 
 #include "broker/log/files/log_dir.h"
@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-/* When the file was written last; INT64_MAX: not known. */
+/* Returns the file's modification time, or INT64_MAX if it is unknown. */
 static int64_t written_ms(const struct segment *segment)
 {
     struct stat info;
@@ -39,7 +39,7 @@ int64_t log_largest_timestamp(struct log *log, const struct segment *segment)
         timestamp_ms = segment_stored_timestamp(segment);
     if (timestamp_ms >= 0)
         return timestamp_ms;
-    return written_ms(segment); /* not known: it stays */
+    return written_ms(segment); /* if the time is unknown, the segment does not expire */
 }
 
 int64_t log_newest_time(struct log *log)
@@ -62,8 +62,8 @@ int64_t log_newest_time(struct log *log)
     return newest_ms == INT64_MAX ? NO_TIMESTAMP : newest_ms;
 }
 
-/* Base offset of the first segment that has not expired by time, or the end when all have.  Reads the disk.
- */
+/* Returns the base offset of the first segment that has not expired by time, or the log end if all have.
+ * Reads the disk. */
 static int64_t first_unexpired(struct log *log, int64_t retention_ms, int64_t now_ms)
 {
     int64_t offset;
@@ -100,7 +100,7 @@ static int64_t first_unexpired(struct log *log, int64_t retention_ms, int64_t no
     }
 }
 
-/* Segments in front that may go under these settings.  append_lock. */
+/* Counts the oldest segments that these settings allow to be deleted. The caller holds append_lock. */
 static unsigned count_expired(const struct log *log, const struct log_config *config, int64_t unexpired_from,
                               int64_t high_watermark)
 {
@@ -117,7 +117,7 @@ static unsigned count_expired(const struct log *log, const struct log_config *co
         goes |= by_size && excess - size >= 0;
         if (!goes || (active && size == 0) || end > high_watermark)
             break;
-        excess -= size; /* whatever it goes for */
+        excess -= size; /* whatever the reason for deleting it */
         count++;
     }
     return count;
@@ -150,7 +150,7 @@ struct deleted_run {
     int64_t to_offset; /* exclusive */
 };
 
-/* Before they are taken out.  append_lock. */
+/* Counts the expired segments by reason, before they are removed. The caller holds append_lock. */
 static void note_expired(const struct log *log, unsigned count, int64_t unexpired_from,
                          struct deleted_run runs[LOG_DELETION_COUNT])
 {
@@ -168,8 +168,8 @@ static void note_expired(const struct log *log, unsigned count, int64_t unexpire
     }
 }
 
-/* No line is left out: a pass writes at most three for a partition, and only the broker's timer starts
- * passes. */
+/* These events bypass the rate limit: a pass logs at most three per partition, and only the broker's timer
+ * starts passes. */
 static void log_deleted_runs(const struct log *log, const struct log_config *config, int64_t start_offset,
                              const struct deleted_run runs[LOG_DELETION_COUNT])
 {

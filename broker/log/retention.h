@@ -1,4 +1,4 @@
-/* Segments that stay because their records claim to be newer than they are. */
+/* Detects segments that are retained because their records have timestamps in the future. */
 #ifndef PENSTOCK_BROKER_LOG_RETENTION_H
 #define PENSTOCK_BROKER_LOG_RETENTION_H
 
@@ -7,7 +7,7 @@
 
 struct segment;
 
-/* Whether the newest record is stamped in the future, though nothing was written for more than age_ms.
+/* Whether the newest timestamp is in the future although the file was last written more than age_ms ago.
  * Blocks. */
 bool segment_claims_future(const struct segment *segment, int64_t newest_ms, int64_t now_ms, int64_t age_ms);
 

@@ -1,4 +1,4 @@
-/* Who may append, and up to where all replicas have the records. */
+/* The log's role, leader or follower, and its high watermark. */
 #include "broker/log/log_internal.h"
 #include "common/os/logger.h"
 
@@ -14,10 +14,10 @@ int64_t log_lead(struct log *log, int32_t epoch)
     log->role = LOG_LEADS;
     log->lead_epoch = epoch;
     log_forget_empty_epochs(log);
-    if (epoch >= epoch_cache_latest(log->epochs)) /* else all appends are refused */
+    if (epoch >= epoch_cache_latest(log->epochs)) /* otherwise all appends are refused */
         status = log_note_epoch(log, epoch, end);
     pthread_mutex_unlock(&log->append_lock);
-    if (status != PST_OK) /* the first append under this epoch notes it, or is refused */
+    if (status != PST_OK) /* the first append in this epoch records it, or is refused */
         LOG_WARN("log.epoch.unnoted", "path=%s epoch=%" PRId32 " reason=\"%s\"", log->path, epoch,
                  status == PST_EXISTS ? "the log has records of a later one" : pst_status_text(status));
     return end;
@@ -39,7 +39,8 @@ void log_settle_txns(struct log *log)
 
 void log_set_high_watermark(struct log *log, int64_t offset)
 {
-    pthread_mutex_lock(&log->state_lock); /* no truncation between the look at the end and the store */
+    /* Keeps a truncation from coming between the read of the log end and the store. */
+    pthread_mutex_lock(&log->state_lock);
     if (offset >= 0 && offset < log->start_offset)
         offset = log->start_offset;
     if (offset > log->end_offset)
@@ -47,7 +48,8 @@ void log_set_high_watermark(struct log *log, int64_t offset)
     if (offset < 0 || offset > log->high_watermark)
         atomic_store_explicit(&log->high_watermark, offset < 0 ? -1 : offset, memory_order_release);
     pthread_mutex_unlock(&log->state_lock);
-    if (atomic_load(&log->first_unstable) < 0) /* noted before the records were published */
+    /* a transaction is recorded before its records are published */
+    if (atomic_load(&log->first_unstable) < 0)
         return;
     pthread_mutex_lock(&log->append_lock);
     log_settle_txns(log);

@@ -1,5 +1,5 @@
-/* Beginning a new segment, and what a worker has to do then: the old one is cut to its end, synced, and gets
- * its indexes and the producer snapshot. */
+/* Rolls to a new segment. A syncer then seals the old one: it trims the file to its last batch, syncs it,
+ * and writes the indexes and the producer snapshot. */
 #include "broker/log/log_internal.h"
 #include "common/os/logger.h"
 
@@ -8,7 +8,7 @@
 
 struct seal_job {
     struct worker_job job;
-    struct list link; /* log.seals */
+    struct list link; /* in log.seals */
     bool cancelled;   /* state_lock */
     bool before_gap;  /* the next segment begins above the end of this one */
     struct log *log;
@@ -18,7 +18,7 @@ struct seal_job {
     struct buf snapshot;
 };
 
-/* The segment before `next_offset` is synced and ends where it should, and so are its indexes; seals run in
+/* Records that the segment before `next_offset` is trimmed and synced, with its indexes. Seals run in
  * order. */
 static void note_sealed(struct log *log, int64_t next_offset)
 {
@@ -30,8 +30,8 @@ static void note_sealed(struct log *log, int64_t next_offset)
     pthread_mutex_unlock(&log->state_lock);
 }
 
-/* Indexes of the sealed segment, snapshot at the begin of the next.  A segment that was given up or compacted
- * meanwhile needs its own no more. */
+/* Writes the sealed segment's indexes and the producer snapshot at the start of the next segment. A
+ * segment that was deleted or compacted meanwhile needs no indexes. */
 static enum pst_status write_sisters(struct log *log, const struct seal_job *job)
 {
     struct segment *segment = job->segment;
@@ -40,8 +40,8 @@ static enum pst_status write_sisters(struct log *log, const struct seal_job *job
     bool saved;
 
     pthread_mutex_lock(&log->files_lock);
-    pthread_mutex_lock(
-        &log->state_lock); /* rolled by the first append after a start: memory may have let go */
+    /* If the first append after a start rolled the segment, its indexes are saved and may be unloaded. */
+    pthread_mutex_lock(&log->state_lock);
     saved = segment->indexes_saved;
     next_begins =
         log->segments[log_segment_index(log, job->snapshot_offset)]->base_offset == job->snapshot_offset;
@@ -96,8 +96,8 @@ static bool take_seal(struct log *log, struct seal_job *seal_job)
     return wanted;
 }
 
-/* Thread: a syncer.  What a roll leaves to do: the file cut to its end and synced, then what belongs to it.
- * From now on a recovery begins with the next segment. */
+/* Trims and syncs the rolled segment, then writes its indexes and the snapshot. Afterwards recovery begins
+ * with the next segment. Runs on a syncer. */
 static void seal(struct worker_job *job)
 {
     struct seal_job *seal_job = CONTAINER_OF(job, struct seal_job, job);
@@ -105,7 +105,8 @@ static void seal(struct worker_job *job)
     enum pst_status status;
 
     pthread_mutex_lock(&log->seal_lock);
-    if (!take_seal(log, seal_job)) { /* what is left of the segment grows again, or has another job */
+    /* After a truncation the segment is active again, or has another seal job. */
+    if (!take_seal(log, seal_job)) {
         pthread_mutex_unlock(&log->seal_lock);
         end_seal(seal_job);
         return;
@@ -117,11 +118,11 @@ static void seal(struct worker_job *job)
         status = write_sisters(log, seal_job);
     if (status == PST_OK && seal_job->before_gap)
         atomic_store(&log->unsealed_gap_end, 0);
-    if (status == PST_NOSPACE || status == PST_NOMEM) { /* what is missing is rebuilt from the log */
+    if (status == PST_NOSPACE || status == PST_NOMEM) { /* the missing files are rebuilt from the log */
         LOG_WARN("log.seal.failed", "path=%s reason=\"%s\"", log->path, pst_status_text(status));
         status = file_sync_dir(log->env.files, log->path);
     }
-    if (status == PST_OK) /* not earlier: indexes of the last stop would be trusted, and say too little */
+    if (status == PST_OK) /* Any earlier, recovery would trust the incomplete indexes of the last shutdown. */
         note_sealed(log, seal_job->snapshot_offset);
     else if (status != PST_NOMEM && !log->deleted)
         log_fail(log, "sealing a segment", status);
@@ -131,7 +132,7 @@ static void seal(struct worker_job *job)
     end_seal(seal_job);
 }
 
-/* Thread: a worker, after the window's other jobs.  It would allocate beyond the end again. */
+/* Runs on a worker after the window's other jobs, which could otherwise extend the trimmed file again. */
 static void close_window_and_seal(struct worker_job *job)
 {
     struct seal_job *seal_job = CONTAINER_OF(job, struct seal_job, job);
@@ -200,10 +201,10 @@ fail:
     return status;
 }
 
-/* Replayed records may all be older than the lag: not every one of them gets a segment. */
+/* Replayed records may all be older than the lag. This interval keeps each from getting its own segment. */
 #define OVERDUE_ROLLS_APART_MS 60000
 
-/* append_lock. */
+/* The caller holds append_lock. */
 static bool is_overdue(const struct log *log)
 {
     const struct segment *active = log_active(log);

@@ -14,12 +14,13 @@
 
 /* ---- swapping in ---- */
 
-/* Where sources[0] is in the log's list, when they are all there in a row.  state_lock. */
+/* Finds the index of sources[0], provided that all sources are still consecutive segments of the log. The
+ * caller holds state_lock. */
 static bool find_sources(const struct log *log, struct segment *const *sources, unsigned count, unsigned *ret)
 {
     unsigned at = log_segment_index(log, sources[0]->base_offset);
 
-    if (at + count >= log->segment_count) /* the active one is never among them */
+    if (at + count >= log->segment_count) /* the active segment is never a source */
         return false;
     for (unsigned i = 0; i < count; i++)
         if (log->segments[at + i] != sources[i])
@@ -37,7 +38,7 @@ static void replace_in_list(struct log *log, unsigned at, unsigned count, struct
 
         grown -= old->size_bytes;
         old->replaced = true;
-        for (unsigned k = 0; k < LOG_TAIL_BATCHES; k++) /* readers at the tail: these places are gone */
+        for (unsigned k = 0; k < LOG_TAIL_BATCHES; k++) /* the cached positions are stale */
             if (log->tail[k].segment_base_offset == old->base_offset)
                 log->tail[k] = (struct tail_batch){.base_offset = -1};
         segment_unref(old);
@@ -51,7 +52,7 @@ static void replace_in_list(struct log *log, unsigned at, unsigned count, struct
     atomic_fetch_add(&log->size_bytes, grown);
 }
 
-/* From "….cleaned" on: what fails before "….swap" counts has changed nothing. */
+/* Does the renames. A failure before *ret_begun is set has changed nothing that recovery would use. */
 static enum pst_status swap_files(struct log *log, struct segment *const *sources, unsigned count,
                                   struct segment *cleaned, bool *ret_begun)
 {
@@ -73,7 +74,7 @@ static enum pst_status swap_files(struct log *log, struct segment *const *source
     return status == PST_OK ? file_sync_dir(log->env.files, log->path) : status;
 }
 
-/* Its files have one ending or the other. */
+/* Removes the cleaned segment, whose files may have either suffix. */
 static void remove_renamed(struct log *log, struct segment *cleaned)
 {
     char suffix[32];
@@ -87,7 +88,7 @@ static void remove_renamed(struct log *log, struct segment *cleaned)
             log->env.files->unlink(path);
         free(path);
     }
-    segment_remove(cleaned); /* as long as something is "….cleaned" no start takes the others */
+    segment_remove(cleaned); /* last: while a ".cleaned" file exists, recovery ignores the ".swap" files */
 }
 
 enum pst_status log_swap_in(struct log *log, struct segment **sources, unsigned count,
@@ -98,8 +99,7 @@ enum pst_status log_swap_in(struct log *log, struct segment **sources, unsigned 
     bool listed;
     unsigned at;
 
-    pthread_mutex_lock(
-        &log->files_lock); /* nobody gives up segments meanwhile; appending and reading go on */
+    pthread_mutex_lock(&log->files_lock); /* Keeps segments from being deleted. Appends and reads continue. */
     pthread_mutex_lock(&log->state_lock);
     listed = find_sources(log, sources, count, &at);
     pthread_mutex_unlock(&log->state_lock);
@@ -127,9 +127,9 @@ enum pst_status log_swap_in(struct log *log, struct segment **sources, unsigned 
 /* ---- after a crash ---- */
 
 struct leftover {
-    int64_t base_offset; /* of the name's first 20 digits; -1: none */
-    bool is_log;         /* "<offset>.log" plus ending */
-    const char *ending;  /* listing_unfinished_ending */
+    int64_t base_offset; /* from the first 20 digits of the name; -1: none */
+    bool is_log;         /* "<offset>.log" followed by `ending` */
+    const char *ending;  /* from listing_unfinished_ending */
 };
 
 static struct leftover classify(const char *name)
@@ -147,13 +147,13 @@ static struct leftover classify(const char *name)
 struct recovery {
     const struct file_ops *files;
     const char *dir_path;
-    int64_t first_cleaned; /* smallest base offset of a "….cleaned" */
-    int64_t replaced_from; /* what the "….log.swap" files cover */
+    int64_t first_cleaned; /* smallest base offset of a "….cleaned" file */
+    int64_t replaced_from; /* the offsets that the "….log.swap" files cover */
     int64_t replaced_before;
     bool found;
 };
 
-/* Calls fn for every name of the directory until it fails. */
+/* Calls fn for every entry of the directory until a call fails. */
 static enum pst_status each_name(struct recovery *recovery,
                                  enum pst_status (*fn)(struct recovery *recovery, const char *path,
                                                        const struct leftover *leftover))
@@ -197,7 +197,8 @@ static enum pst_status remove_unfinished(struct recovery *recovery, const char *
     return remove_file(recovery, path);
 }
 
-/* A segment of which one file was still "….cleaned" was not complete.  The others say what they replace. */
+/* Removes a "….swap" file if its segment was incomplete, which a remaining "….cleaned" file shows.
+ * Otherwise records the offsets that it replaces. */
 static enum pst_status weigh_swap(struct recovery *recovery, const char *path,
                                   const struct leftover *leftover)
 {
@@ -230,7 +231,8 @@ static enum pst_status weigh_swap(struct recovery *recovery, const char *path,
     return status == PST_EOF ? PST_OK : status;
 }
 
-/* While the old .log is there, the other files of the segment are old too: it goes last. */
+/* Removes a replaced segment. The .log goes last, because its presence shows that the other files are old
+ * too. */
 static enum pst_status remove_replaced(struct recovery *recovery, const char *path,
                                        const struct leftover *leftover)
 {

@@ -1,9 +1,9 @@
-/* Putting a compacted segment in the place of those it was made from, so that a crash at any moment leaves
- * either them or it.
+/* Replaces source segments with the segment compacted from them. A crash at any moment leaves either the
+ * sources or the result.
  *
- * The steps, each a rename in the partition's directory, are Kafka's, and either of the two brokers finishes
- * what the other has begun: "….cleaned" (still being written) becomes "….swap" (complete: it counts from here
- * on), the old files become "….deleted", "….swap" loses its ending. */
+ * The steps are Kafka's, so either broker can finish a swap that the other began. Each is a rename in the
+ * partition's directory: "….cleaned" (being written) becomes "….swap" (complete, and the commit point),
+ * the old files become "….deleted", and "….swap" loses its suffix. */
 #ifndef PENSTOCK_BROKER_LOG_SWAP_H
 #define PENSTOCK_BROKER_LOG_SWAP_H
 
@@ -15,14 +15,16 @@
 struct log;
 struct segment;
 
-/* `cleaned` is complete and synced; it is the log's afterwards, or removed.  PST_AGAIN: the sources are not
- * the log's any more; PST_NOSPACE, PST_NOMEM: nothing has changed; PST_OFFLINE: it failed half way, the log
- * is offline and the next start finishes it.  Thread: a worker. */
+/* Swaps in `cleaned`, which must be complete and synced. The log takes ownership of it, and removes it if
+ * the swap does not begin. Runs on a worker. Errors:
+ * - PST_AGAIN: the sources are no longer in the log
+ * - PST_NOSPACE, PST_NOMEM: nothing has changed
+ * - PST_OFFLINE: the swap failed midway; the log is offline, and the next start finishes the swap */
 MUST_CHECK enum pst_status log_swap_in(struct log *log, struct segment **sources, unsigned count,
                                        struct segment *cleaned);
 
-/* Finishes what was interrupted: removes "….deleted" and "….cleaned", puts "….swap" in place.  To be called
- * before the log is opened. */
+/* Finishes an interrupted swap: removes "….deleted" and "….cleaned" files and renames "….swap" files. Call
+ * it before the log is opened. */
 MUST_CHECK enum pst_status swap_recover(const struct file_ops *files, const char *dir_path);
 
 #endif

@@ -1,8 +1,8 @@
-/* Giving up the end of a log, which another leader does not have, or all of it.
+/* Truncates the end of a log, which the new leader does not have, or the whole log.
  *
- * Files change in an order that leaves a log at every step: what comes later goes first, and a new segment
- * begins only when all before it is as it shall be.  A crash in between leaves more than was asked for, and
- * the last segment of all is always verified then. */
+ * The files change in an order that leaves a valid log at every step: later segments are removed first,
+ * and a new segment is created only when the earlier ones are final. A crash in between leaves more
+ * records than requested, and recovery then verifies the last segment. */
 #include "broker/log/truncation_plan.h"
 #include "common/os/logger.h"
 
@@ -11,11 +11,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* Where this share of a segment stays, a new one begins and the old one is cut when it is sealed: cutting it
- * at once would wait until all that stays is on disk. */
+/* If more than this fraction of a segment is kept, the log rolls and the seal trims the old file. Trimming
+ * it at once would wait until all kept bytes are synced. */
 #define SYNCED_AT_ONCE_DIVISOR 16
 
-/* Their file may name them for longer: an opening leaves them out. */
+/* The epoch file may still list them; log_open ignores such entries. */
 void log_forget_empty_epochs(struct log *log)
 {
     pthread_mutex_lock(&log->state_lock);
@@ -25,14 +25,14 @@ void log_forget_empty_epochs(struct log *log)
 
 /* ---- in memory ---- */
 
-/* What a truncation has taken out of the log, the last one first.  The first segment of those is the last
- * here: unless all goes, `kept` has its names. */
+/* The segments that a truncation has removed, in reverse order. Unless the whole log is removed, the last
+ * entry shares its file names with `kept`. */
 struct removed {
     struct segment **segments;
     unsigned count;
 };
 
-/* Both locks. */
+/* The caller holds append_lock and state_lock. */
 static void replace_tail(struct log *log, const struct cut *cut, bool restart, struct removed *removed)
 {
     int64_t base_offset = cut->kept->base_offset;
@@ -60,8 +60,8 @@ static void lower_to(_Atomic int64_t *offset, int64_t end)
         atomic_store(offset, end);
 }
 
-/* The segment that is cut takes appends again, or is sealed once more: it does not count as compacted.  Both
- * locks. */
+/* The truncated segment becomes active or is sealed again, so it no longer counts as compacted. The caller
+ * holds append_lock and state_lock. */
 static void settle_offsets(struct log *log, const struct cut *cut, bool restart)
 {
     int64_t end = cut->end;
@@ -82,7 +82,8 @@ static void settle_offsets(struct log *log, const struct cut *cut, bool restart)
         atomic_store(&log->high_watermark, end);
 }
 
-/* False: a consumer has just read what would be cut. */
+/* Applies the plan in memory. Returns false, and changes nothing, if a consumer has read bytes that would
+ * be truncated in place. */
 static bool switch_tail(struct cut *cut, bool restart, struct removed *removed)
 {
     struct log *log = cut->log;
@@ -112,8 +113,7 @@ static bool switch_tail(struct cut *cut, bool restart, struct removed *removed)
 
 /* ---- on disk ---- */
 
-/* A file that was written aside takes its place; `empty`: there was nothing to write, and the old one goes.
- */
+/* Renames a copy over the segment's file. If `empty`, there is no copy, and the old file is removed. */
 static enum pst_status put_copy(const struct log *log, const char *copy, int64_t base_offset,
                                 const char *suffix, bool empty)
 {
@@ -128,7 +128,8 @@ static enum pst_status put_copy(const struct log *log, const char *copy, int64_t
     return status;
 }
 
-/* What lies after the segment with the cut, or everything; durable before that one becomes shorter. */
+/* Removes the segments after the truncated one, or all segments. This is durable before the truncated one
+ * shrinks. */
 static enum pst_status remove_files(const struct cut *cut, bool restart, struct removed *removed)
 {
     struct log *log = cut->log;
@@ -150,8 +151,8 @@ static enum pst_status remove_files(const struct cut *cut, bool restart, struct 
     return status == PST_OK ? file_sync_dir(log->env.files, log->path) : status;
 }
 
-/* Whether the segment may stay as it is on disk, and be cut when it is sealed: nothing that a recovery would
- * trust lies beyond the end.  Cutting it at once waits until all that stays is on the disk. */
+/* Whether trimming the file can be left to its seal, because recovery would trust nothing beyond the new
+ * end. Trimming it at once waits until all kept bytes are synced. */
 static bool may_seal_later(const struct log *log, const struct cut *cut, int64_t recovery_point)
 {
     return cut->log_copy == NULL && recovery_point <= cut->end &&
@@ -177,7 +178,8 @@ static enum pst_status change_files(struct cut *cut, bool restart, struct remove
     bool renames = cut->log_copy != NULL || cut->txns_copy != NULL;
     enum pst_status status = restart ? log_save_epochs(log) : PST_OK;
 
-    if (status == PST_OK || status == PST_NOSPACE || status == PST_NOMEM) /* the next flush saves them */
+    /* the next flush saves the epochs */
+    if (status == PST_OK || status == PST_NOSPACE || status == PST_NOMEM)
         status = remove_files(cut, restart, removed);
     if (status == PST_OK && cut->log_copy != NULL)
         status = put_copy(log, cut->log_copy, kept->base_offset, ".log", false);
@@ -196,7 +198,7 @@ static enum pst_status change_files(struct cut *cut, bool restart, struct remove
 
 /* ---- the steps ---- */
 
-/* PST_EOF: there is nothing to cut. */
+/* Returns PST_EOF if there is nothing to truncate. */
 static enum pst_status begin_cut(struct log *log, int64_t offset, bool restart)
 {
     enum pst_status status = PST_OK;
@@ -216,7 +218,8 @@ static enum pst_status begin_cut(struct log *log, int64_t offset, bool restart)
     return status;
 }
 
-/* Before anything is changed.  Consumers may go on reading, and then what stays needs a file of its own. */
+/* Applies the plan in memory, before any file changes. If consumers have read beyond the new end, the kept
+ * bytes are first copied to a new file. */
 static enum pst_status prepare_and_switch(struct cut *cut, bool restart, struct removed *removed)
 {
     enum pst_status status;
@@ -230,7 +233,7 @@ static enum pst_status prepare_and_switch(struct cut *cut, bool restart, struct 
     return status;
 }
 
-/* seal_lock, sync_lock, files_lock. */
+/* The caller holds seal_lock, sync_lock and files_lock. */
 static enum pst_status cut_locked(struct log *log, int64_t offset, bool restart, bool *ret_lowered)
 {
     struct log_offsets before = log_offsets(log);

@@ -13,7 +13,7 @@
 
 /* ---- the segment ---- */
 
-/* How many entries speak of records below `offset`: they rise. */
+/* Counts the index entries below `offset`. The entries are sorted. */
 static uint32_t count_offsets_below(const struct segment *segment, int64_t offset)
 {
     uint32_t count = segment->offset_count;
@@ -60,7 +60,8 @@ static enum pst_status copy_entries(const struct segment *from, int64_t offset, 
     return PST_OK;
 }
 
-/* From the last index entry on to the batch that goes, or to damage: nothing can be kept after it. */
+/* Scans from the last kept index entry to the first batch to remove, or to damage, after which nothing can
+ * be kept. */
 static enum pst_status find_end(const struct segment *from, int64_t offset, struct cut *cut)
 {
     struct segment *kept = cut->kept;
@@ -85,7 +86,8 @@ static enum pst_status find_end(const struct segment *from, int64_t offset, stru
     return status == PST_EOF || status == PST_CORRUPT ? PST_OK : status;
 }
 
-/* Aborted transactions whose marker goes are open again. */
+/* Copies the transaction index without the aborts whose marker is truncated. Those transactions are open
+ * again. */
 static enum pst_status cut_txns(const struct segment *from, struct cut *cut)
 {
     struct log *log = cut->log;
@@ -104,7 +106,8 @@ static enum pst_status cut_txns(const struct segment *from, struct cut *cut)
     cut->txns_copy = path;
     txn_index_close(cut->kept->txns);
     cut->kept->txns = txns;
-    path = segment_file_path(log->path, from->base_offset, ".txnindex"); /* which begins with the same */
+    /* The existing file begins with the same entries. */
+    path = segment_file_path(log->path, from->base_offset, ".txnindex");
     status = path == NULL ? PST_NOMEM : txn_index_renamed(txns, path);
     free(path);
     return status;
@@ -151,13 +154,14 @@ static enum pst_status replay_kept_marker(struct producer_state *producers, cons
         return PST_NOMEM;
     if (pread(segment->fd, bytes, info->size_bytes, position) != (ssize_t)info->size_bytes)
         status = PST_IO;
-    else if (txn_marker_read(bytes, info->size_bytes, &marker)) /* the segment's index has it already */
+    /* An abort is already in the segment's transaction index. */
+    else if (txn_marker_read(bytes, info->size_bytes, &marker))
         status = producer_state_update_marker(producers, info, &marker, &aborted, &is_aborted);
     free(bytes);
     return status;
 }
 
-/* Batches from `from` on and below the end. */
+/* Replays the batches from offset `from` up to the new log end. */
 static enum pst_status replay_producers(struct cut *cut, const struct segment *segment, int64_t from)
 {
     int64_t position = segment->indexes_loaded ? segment_find(segment, from) : 0;
@@ -174,11 +178,12 @@ static enum pst_status replay_producers(struct cut *cut, const struct segment *s
             return status;
         position += info.size_bytes;
     }
-    return status == PST_IO || status == PST_NOMEM ? status
-                                                   : PST_OK; /* after damage the next segment goes on */
+    /* After damage, continue with the next segment. */
+    return status == PST_IO || status == PST_NOMEM ? status : PST_OK;
 }
 
-/* From a snapshot in memory or on disk; *ret_from: where it ends, -1: there is none. */
+/* Loads the producers from a snapshot in memory or on disk. *ret_from is the snapshot's offset, or -1 if
+ * there is none. */
 static enum pst_status load_snapshot(const struct cut *cut, int64_t *ret_from)
 {
     const struct log *log = cut->log;
@@ -194,7 +199,7 @@ static enum pst_status load_snapshot(const struct cut *cut, int64_t *ret_from)
                                   cut->end, now_ms, ret_from);
 }
 
-/* As a recovery finds them: from the newest snapshot on. */
+/* Restores the producers as recovery does, from the newest snapshot and the batches after it. */
 static enum pst_status restore_producers(struct cut *cut)
 {
     struct log *log = cut->log;

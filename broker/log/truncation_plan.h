@@ -1,4 +1,4 @@
-/* What stays of a log that is truncated, found out before anything is changed. */
+/* Works out what a truncation keeps, before anything is changed. */
 #ifndef PENSTOCK_BROKER_LOG_TRUNCATION_PLAN_H
 #define PENSTOCK_BROKER_LOG_TRUNCATION_PLAN_H
 
@@ -6,23 +6,26 @@
 
 struct cut {
     struct log *log;
-    int64_t end;                      /* of the log, afterwards */
-    unsigned index;                   /* of the segment that holds it */
-    struct segment *from;             /* that one as it was.  Referenced, as `kept`: their files stay open */
-    struct segment *kept;             /* what stays of it, under its names */
-    struct producer_state *producers; /* as they were there */
-    char *log_copy;  /* path of a file of its own with the bytes of `kept`; NULL: it has the old one */
-    char *txns_copy; /* path of its transaction index, without entries no file; NULL: that stays as it is */
+    int64_t end;    /* the new log end offset */
+    unsigned index; /* index of the segment that holds `end` */
+    /* that segment as it was; referenced like `kept`, so both files stay open */
+    struct segment *from;
+    struct segment *kept;             /* the part that is kept, under the same file names */
+    struct producer_state *producers; /* the producer state at `end` */
+    char *log_copy;  /* path of a new file with the bytes of `kept`; NULL: `kept` uses the old file */
+    char *txns_copy; /* path of the new transaction index (no file if empty); NULL: the index is unchanged */
 };
 
-/* Everything from `offset` on goes, which lies inside the log; a batch that contains it goes as a whole.
- * Blocks.  seal_lock and files_lock; nothing is appended.  After a failure, too, cut_discard. */
+/* Plans to remove everything from `offset` on, including the whole batch that contains it. The offset is
+ * inside the log. Blocks. The caller holds seal_lock and files_lock, prevents appends, and calls
+ * cut_discard even after a failure. */
 MUST_CHECK enum pst_status cut_plan(struct log *log, int64_t offset, struct cut *ret);
-/* Everything goes, and the log begins at `offset`. */
+/* Plans to remove everything and to begin the log at `offset`. */
 MUST_CHECK enum pst_status cut_plan_restart(struct log *log, int64_t offset, struct cut *ret);
-/* Consumers may hold bytes beyond the end: what stays gets a file of its own.  Synced. */
+/* Copies the kept bytes to a new file and syncs it. Needed when consumers may hold bytes beyond the new
+ * end. */
 MUST_CHECK enum pst_status cut_copy_log(struct cut *cut);
-/* Frees what nobody has taken, and removes its files. */
+/* Frees what the log has not taken over, and removes the temporary files. */
 void cut_discard(struct cut *cut);
 
 #endif

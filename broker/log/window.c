@@ -13,13 +13,13 @@
 /* A mapping spans this many times the size of its window; then a new window takes over.  Mapping every active
  * segment whole would take terabytes of address space. */
 #define SPAN_WINDOWS      128
-/* A window that holds this many times what the log needs now is closed, and its zeros are cut off. */
+/* A window that holds this many times what the log needs now is closed, and its zeros are truncated. */
 #define OVERSIZE_FACTOR   4
 #define UNMAP_BYTES_MIN   (INT64_C(64) << 10)
 /* A window above this size takes at most a fraction of the free disk space. */
 #define SPACE_CHECK_BYTES (INT64_C(1) << 20)
 #define SPACE_DIVISOR     8
-/* After the file system refused: a full disk may have room again. */
+/* The pause after the file system refused a window. A full disk may have room again by then. */
 #define REFUSED_PAUSE_US  (INT64_C(10) * 1000 * 1000)
 
 /* Positions are those of the segment file. */
@@ -28,15 +28,15 @@ struct window {
     struct log *log;
     struct segment *segment; /* referenced */
     enum window_kind kind;
-    unsigned cuts;      /* the log's, when the window was opened */
-    int64_t page_bytes; /* every position below, but `end`, is a multiple of it */
-    int64_t begin;      /* of the mapping */
+    unsigned cuts;      /* the log's truncation count when the window was opened */
+    int64_t page_bytes; /* every position below, except `end`, is a multiple of this */
+    int64_t begin;      /* start of the mapping */
     int64_t end;
-    int64_t held_bytes;      /* of the budget; append_lock */
-    struct window_plan plan; /* set by the append side for the next job */
+    int64_t held_bytes;      /* taken from the budget; append_lock */
+    struct window_plan plan; /* set by the append path for the next job */
 
-    /* The job's. */
-    uint8_t *at; /* of `begin`; NULL: not mapped */
+    /* Owned by the job. */
+    uint8_t *at; /* address of `begin`; NULL: not mapped */
     int64_t unmapped_to;
     int64_t allocated_to;
     int64_t writable_to;
@@ -44,8 +44,7 @@ struct window {
     bool failed;
 
     _Atomic int64_t ready_to; /* stored by the job, with release: publishes `at` and the pages below */
-    _Atomic bool
-        busy; /* set by the append side; the job clears it, with release, and so hands its fields back */
+    _Atomic bool busy; /* Set by the append path. The job clears it, with release, to hand its fields back. */
 };
 
 static int64_t round_down(int64_t value, int64_t step)
@@ -95,8 +94,8 @@ static int64_t tail_page(const struct window *window)
     return round_down(window->segment->size_bytes, window->page_bytes);
 }
 
-/* `cuts` is the log's count from before the file was found too short: the log may have truncated it itself.
- */
+/* `cuts` is the log's truncation count from before the file was found too short. If the count has changed,
+ * the log truncated the file itself. */
 static void fail_if_truncated_outside(struct log *log, unsigned cuts)
 {
     if (log->cuts == cuts)
@@ -283,8 +282,8 @@ void window_await_trim(struct log *log)
     pthread_mutex_unlock(&log->trim_lock);
 }
 
-/* Cuts the active segment to its last batch.  The append_lock is not held across the system call; appends go
- * to a worker meanwhile (log_append_blocks) and wait there.  A truncation or a pause cuts the file itself. */
+/* Trims the active segment to its last batch. append_lock is not held across the system call; appends go
+ * to a worker meanwhile (log_append_blocks) and wait there. A truncation or a pause trims the file itself. */
 static void trim_active(struct log *log)
 {
     struct segment *segment;
@@ -366,13 +365,13 @@ static struct window_plan plan_window(const struct log *log)
     return append_rate_plan(&log->rate, &terms);
 }
 
-/* With the page that window_place keeps after the last batch. */
+/* Includes the page that window_place needs after the last batch. */
 static int64_t segment_end(const struct log *log)
 {
     return round_up(log->config.segment_bytes, small_page_bytes()) + small_page_bytes();
 }
 
-/* NULL: the budget or the memory is used up, or the segment is full. */
+/* Returns NULL if the budget or the memory is used up, or the segment is full. */
 static struct window *new_window(struct log *log, const struct window_plan *plan)
 {
     struct segment *segment = log_active(log);
@@ -400,7 +399,7 @@ static struct window *new_window(struct log *log, const struct window_plan *plan
     return window;
 }
 
-/* No window opens until the file has been cut. */
+/* No window opens until the file has been trimmed. */
 static void drop_window(struct log *log)
 {
     log->window_closing = true;
@@ -445,7 +444,7 @@ static bool is_running_out(const struct window *window)
     return window->segment->size_bytes >= window->extend_at && window->ready_to < segment_end(window->log);
 }
 
-/* No job of the window is under way. */
+/* Call this only while no job of the window is running. */
 static void review_window(struct log *log, int64_t now_us)
 {
     struct window *window = log->window;

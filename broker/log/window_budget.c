@@ -14,7 +14,7 @@
 #define BYTES_MAX          (INT64_C(512) << 20)
 #define SHARE_DIVISOR      8
 #define LARGE_WINDOW_BYTES (INT64_C(256) << 10)
-#define KEPT_DIVISOR       16 /* this fraction of the places is kept for large windows */
+#define KEPT_DIVISOR       16 /* this fraction of the slots is reserved for large windows */
 
 static _Atomic int64_t windows_max, bytes_max;
 static _Atomic int64_t windows_used, bytes_used;

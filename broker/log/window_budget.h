@@ -11,22 +11,24 @@ struct window_budget {
     int64_t bytes;
 };
 
-/* The limits for a machine: a quarter of its vm.max_map_count, and a sixteenth of the memory that the process
- * may use, which is below the kernel's threshold for background writeback; 512 MB at most. */
+/* Returns the limits for a machine: a quarter of its vm.max_map_count, and a sixteenth of the memory that
+ * the process may use, at most 512 MB. A sixteenth is below the kernel's threshold for background
+ * writeback. */
 struct window_budget window_budget_for(int64_t max_map_count, uint64_t memory_bytes);
-/* Sets the limits for this machine, the first time it is called.  Reads files of the kernel. */
+/* Sets the limits for this machine on the first call. Reads files of the kernel. */
 void window_budget_init(void);
-/* Replaces the limits, for windows that open or grow from now on. */
+/* Replaces the limits for windows that open or grow from now on. Only tests call this. */
 void window_budget_set(struct window_budget limits);
-/* The limits in force: windows also leave half of open_files_max() to other segments. */
+/* Returns the limits in force. Windows also leave half of open_files_max() to other segments. */
 struct window_budget window_budget_limits(void);
 struct window_budget window_budget_used(void);
 
-/* How large a window that holds `held_bytes` may be: it leaves most of what is free to the others. */
+/* Returns how large a window that holds `held_bytes` may be. Most of the free budget is left to other
+ * windows. */
 int64_t window_budget_share(int64_t held_bytes);
-/* Counts a new window.  False: a limit is reached.  The last places are kept for large windows. */
+/* Counts a new window. Returns false if a limit is reached. The last slots are reserved for large windows. */
 bool window_budget_open(int64_t bytes);
-/* False, and nothing changes: the window would grow beyond the limit. */
+/* Returns false, and changes nothing, if the growth would exceed the limit. */
 bool window_budget_resize(int64_t from_bytes, int64_t to_bytes);
 void window_budget_close(int64_t bytes);
 

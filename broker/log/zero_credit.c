@@ -8,7 +8,7 @@
 #define EARNING_DIVISOR 6                  /* zeros stay below this fraction of the bytes appended */
 #define RECOVERED_BYTES (INT64_C(8) << 20) /* pays for two windows of huge pages */
 
-/* A preallocated block counts as unwritten until writeback has written it.  False on tmpfs. */
+/* A preallocated block counts as unwritten until writeback has written it. Always returns false on tmpfs. */
 static bool was_written_back(int fd, int64_t position)
 {
     union {

@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* All zero at first.  Positions are those of the window's segment file. */
+/* Initially all zero. Positions are those of the window's segment file. */
 struct zero_credit {
     int64_t bytes;   /* negative: a debt */
     int64_t tail;    /* the end of the log at the last grant */
@@ -20,7 +20,7 @@ struct zero_credit {
     _Atomic bool spent;
 };
 
-/* A new window begins where the log ends at `tail`. */
+/* Call this when a new window begins at `tail`, the end of the log. */
 void zero_credit_begin(struct zero_credit *credit, int64_t tail);
 /* Returns how many bytes beyond `tail` may be dirty, at most `wanted_bytes`.  `dirty_to` is the end of the
  * pages that the window has populated writable so far.  Blocks. */

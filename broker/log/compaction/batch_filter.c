@@ -6,17 +6,17 @@
 struct batch_filter {
     struct batch_filter_settings settings;
     struct record_batch_builder *builder;
-    struct record *kept; /* of the batch at hand; views into its walker */
+    struct record *kept; /* of the current batch; views into its walker */
     unsigned kept_count;
     unsigned kept_capacity;
-    struct record_header *headers; /* of the record at hand */
+    struct record_header *headers; /* of the current record */
     int32_t header_capacity;
 };
 
-/* What is to be done with the batch as a whole. */
+/* The decision for the batch as a whole. */
 struct verdict {
     bool discard_records;
-    bool idle_marker; /* of a transaction without data: its time to live begins */
+    bool idle_marker; /* its transaction has no data left, so its delete horizon starts */
     bool keep_empty;
 };
 
@@ -66,7 +66,7 @@ static bool horizon_passed(const struct batch_filter *filter, const struct recor
            info->base_timestamp_ms <= filter->settings.now_ms;
 }
 
-/* The newest batch of an active producer says its last sequence, or, a marker, its epoch. */
+/* An active producer's newest batch is kept for its last sequence or, if it is a marker, for its epoch. */
 static bool is_last_of_producer(const struct batch_filter *filter, const struct record_batch_info *info)
 {
     struct log_producer key = {.producer_id = info->producer_id};
@@ -148,7 +148,7 @@ static enum pst_status add_kept_record(struct batch_filter *filter, const struct
                                        record->value, filter->headers, count);
 }
 
-/* The batch anew, of the records that stay: same offsets, producer and sequences. */
+/* Rebuilds the batch from the kept records, with the same offsets, producer and sequences. */
 static enum pst_status rebuild(struct batch_filter *filter, const struct record_batch_info *info,
                                bool begin_horizon, struct buf *out)
 {
@@ -185,7 +185,7 @@ static enum pst_status rebuild(struct batch_filter *filter, const struct record_
     return status == PST_OK ? out->status : status;
 }
 
-/* The records that stay, and whether a tombstone is among them. */
+/* Collects the records to keep, and reports whether a tombstone is among them. */
 static enum pst_status select_records(struct batch_filter *filter, struct record_walker *walker,
                                       const struct record_batch_info *info, bool *ret_tombstone)
 {

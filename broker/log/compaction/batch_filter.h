@@ -1,6 +1,6 @@
-/* What a compaction leaves of one batch: all of it, fewer records, an empty header, or nothing.
+/* Decides what compaction keeps of one batch: all of it, some records, an empty header, or nothing.
  *
- * The rules are those of Kafka's Cleaner and MemoryRecords.filterTo.  Thread: its owner's only. */
+ * The rules are those of Kafka's Cleaner and MemoryRecords.filterTo. Threads: one thread owns a filter. */
 #ifndef PENSTOCK_BROKER_LOG_COMPACTION_BATCH_FILTER_H
 #define PENSTOCK_BROKER_LOG_COMPACTION_BATCH_FILTER_H
 
@@ -13,22 +13,23 @@ struct batch_filter;
 
 struct batch_filter_settings {
     const struct key_map *keys; /* the newest offset of every key below keys_end */
-    int64_t keys_end;           /* records from here on all stay */
-    int64_t round_end;          /* the batch that ends here stays, if empty: it says where the log goes on */
+    int64_t keys_end;           /* all records from this offset on are kept */
+    /* the batch that ends here is kept even if empty, to show where the log continues */
+    int64_t round_end;
     int64_t now_ms;
     int64_t delete_retention_ms;
     struct cleaned_txns *txns;
-    struct log_producer *producers; /* the active ones; sorted by the filter */
+    struct log_producer *producers; /* the active producers; the filter sorts them */
     unsigned producer_count;
 };
 
-/* Borrows what the settings point to.  NULL: out of memory. */
+/* Borrows what the settings point to. Returns NULL if out of memory. */
 struct batch_filter *batch_filter_new(const struct batch_filter_settings *settings);
-void batch_filter_free(struct batch_filter *filter); /* NULL is fine */
+void batch_filter_free(struct batch_filter *filter); /* accepts NULL */
 
-/* Appends what is left of the batch to `out`; nothing: all of it may go.  keep_empty: keep at least the
- * header.  Abort markers that stay are added to `index`.  PST_CORRUPT: the records are malformed; PST_NOMEM;
- * PST_FULL: larger than a batch may inflate to; what txn_index_append says. */
+/* Appends what is kept of the batch, possibly nothing, to `out`. With keep_empty, at least the header is
+ * kept. Kept abort markers are added to `index`. Returns PST_CORRUPT for malformed records, PST_FULL if
+ * the batch inflates beyond the limit, PST_NOMEM, or an error of txn_index_append. */
 MUST_CHECK enum pst_status batch_filter_apply(struct batch_filter *filter, const uint8_t *bytes,
                                               const struct record_batch_info *info, bool keep_empty,
                                               struct txn_index *index, struct buf *out);

@@ -5,17 +5,17 @@
 
 #include <stdlib.h>
 
-/* A transaction whose marker has not come yet. */
+/* A transaction whose marker has not been read yet. */
 struct ongoing {
-    bool aborted; /* txn says which */
+    bool aborted; /* if set, `txn` is its index entry */
     bool has_data;
     struct aborted_txn txn;
 };
 
 struct cleaned_txns {
     struct hashmap *ongoing;      /* producer id -> struct ongoing */
-    struct txn_index_found known; /* by first offset */
-    unsigned next;                /* of them */
+    struct txn_index_found known; /* the expected aborts, sorted by first offset */
+    unsigned next;                /* the first of `known` that has not begun */
 };
 
 struct cleaned_txns *cleaned_txns_new(void)
@@ -70,7 +70,7 @@ enum pst_status cleaned_txns_expect(struct cleaned_txns *txns, const struct txn_
     if (found->count > 0)
         memcpy(known->txns + known->count, found->txns, found->count * sizeof *found->txns);
     known->count = count;
-    txns->next = 0; /* what has begun may begin again */
+    txns->next = 0; /* beginning a transaction twice is harmless */
     if (count > 0)
         qsort(known->txns, count, sizeof *known->txns, by_first_offset);
     return PST_OK;
@@ -87,7 +87,7 @@ static struct str producer_key(const int64_t *producer_id)
     return str_of_bytes(producer_id, sizeof *producer_id);
 }
 
-/* The producer's transaction under way, begun when there is none. */
+/* Returns the producer's ongoing transaction, and creates one if there is none. */
 static struct ongoing *begin_ongoing(struct cleaned_txns *txns, int64_t producer_id)
 {
     struct ongoing *ongoing = hashmap_get(txns->ongoing, producer_key(&producer_id));
@@ -102,7 +102,7 @@ static struct ongoing *begin_ongoing(struct cleaned_txns *txns, int64_t producer
     return ongoing;
 }
 
-/* Aborted transactions that have begun by this offset. */
+/* Marks the expected aborts that begin at or below `offset` as ongoing. */
 static enum pst_status begin_aborted(struct cleaned_txns *txns, int64_t offset)
 {
     while (txns->next < txns->known.count && txns->known.txns[txns->next].first_offset <= offset) {

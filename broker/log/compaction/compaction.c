@@ -14,9 +14,9 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-/* ---- what there is to do ---- */
+/* ---- measuring the dirty part ---- */
 
-/* Segments with a base offset below `end`, and the one that holds `from` first; referenced. */
+/* References the segments from the one that holds `from` up to the last with a base offset below `end`. */
 static enum pst_status hold_segments(struct log *log, int64_t from, int64_t end, struct segment ***ret,
                                      unsigned *ret_count)
 {
@@ -36,7 +36,7 @@ static enum pst_status hold_segments(struct log *log, int64_t from, int64_t end,
     return *ret == NULL ? PST_NOMEM : PST_OK;
 }
 
-/* Whoever is done with some lets them go at once: as long as they are held their files stay open. */
+/* Release segments as soon as they are done, because a referenced segment's files stay open. */
 static void let_go(struct segment **segments, unsigned count)
 {
     for (unsigned i = 0; i < count; i++) {
@@ -61,7 +61,7 @@ static int64_t first_timestamp(const struct segment *segment)
     return batch.max_timestamp_ms;
 }
 
-/* The two lags look at the timestamps of dirty segments. */
+/* Applies min.compaction.lag.ms and max.compaction.lag.ms to the timestamps of the dirty segments. */
 static void apply_lags(struct log *log, const struct log_config *config, struct log_dirt *dirt)
 {
     int64_t now_ms = clock_wall_ms(log->env.clock);
@@ -99,10 +99,10 @@ void log_measure_dirt(struct log *log, struct log_dirt *ret)
     config = log->config;
     pthread_mutex_unlock(&log->append_lock);
     if (dirt.first_dirty < offsets.start || dirt.first_dirty > offsets.end)
-        dirt.first_dirty = offsets.start; /* never compacted, or the log is not the one that was */
+        dirt.first_dirty = offsets.start; /* never compacted, or the checkpoint is stale */
     pthread_mutex_lock(&log->state_lock);
-    last = log_segment_index(log,
-                             offsets.last_stable); /* never the active one, never past an open transaction */
+    /* Never the active segment, and never past an open transaction. */
+    last = log_segment_index(log, offsets.last_stable);
     dirt.end = log->segments[last]->base_offset;
     pthread_mutex_unlock(&log->state_lock);
     apply_lags(log, &config, &dirt);
@@ -177,8 +177,8 @@ struct round {
     struct log_producer *producers;
     struct batch_filter *filter;
     struct buf out;
-    int64_t end;            /* everything below is covered by the keys */
-    int64_t expected_until; /* txns know of aborted transactions that begin below */
+    int64_t end;            /* the key map covers everything below */
+    int64_t expected_until; /* `txns` knows the aborted transactions that begin below */
 };
 
 static void compaction_used_disk(const struct round *round, uint64_t bytes)
@@ -187,7 +187,7 @@ static void compaction_used_disk(const struct round *round, uint64_t bytes)
         round->settings->used_disk(round->settings->arg, bytes);
 }
 
-/* Why a batch stopped the round. */
+/* Records which batch stopped the round and why. An I/O error takes the log offline. */
 static enum pst_status explain_compaction(struct round *round, enum pst_status status)
 {
     if (status == PST_CORRUPT || status == PST_FULL)
@@ -199,11 +199,11 @@ static enum pst_status explain_compaction(struct round *round, enum pst_status s
     return PST_OFFLINE;
 }
 
-/* Offsets for which aborted transactions are looked up at once. */
+/* Aborted transactions are looked up for this many offsets at a time. */
 #define EXPECTED_OFFSETS 50000
 
-/* Those that overlap the batch and what follows it.  A search has a bound, and finds them by their ends:
- * where it stops, another goes on. */
+/* Loads the aborted transactions that overlap the batch and the offsets after it. One search returns a
+ * limited number, ordered by their markers, so the next continues after the last. */
 static enum pst_status expect_txns(struct round *round, const struct record_batch_info *batch)
 {
     int64_t from = batch->base_offset;
@@ -240,7 +240,7 @@ static enum pst_status next_batch(struct round *round, struct record_batch_info 
     return info->last_offset < round->expected_until ? PST_OK : expect_txns(round, info);
 }
 
-/* PST_FULL: the map is. */
+/* Returns PST_FULL if the key map is full. */
 static enum pst_status map_records(struct round *round, const uint8_t *bytes,
                                    const struct record_batch_info *info)
 {
@@ -277,7 +277,7 @@ static enum pst_status map_batch(struct round *round, const uint8_t *bytes,
     return status;
 }
 
-/* PST_FULL: the map is, and round->end says how far it got. */
+/* Returns PST_FULL if the key map is full; round->end says how far it got. */
 static enum pst_status map_segment_keys(struct round *round, const struct segment *segment, int64_t next_base)
 {
     struct record_batch_info info;
@@ -294,11 +294,11 @@ static enum pst_status map_segment_keys(struct round *round, const struct segmen
         round->end = info.last_offset + 1;
     }
     if (status == PST_EOF)
-        round->end = next_base; /* what an earlier round left out counts as seen */
+        round->end = next_base; /* offsets that an earlier round removed count as covered */
     return status == PST_EOF ? PST_OK : status;
 }
 
-/* Reads the keys of the dirty part, as many as the memory holds. */
+/* Reads as many keys of the dirty part as fit into memory. */
 static enum pst_status map_keys(struct round *round)
 {
     uint64_t records = (uint64_t)(round->dirt->end - round->dirt->first_dirty);
@@ -329,7 +329,7 @@ static enum pst_status map_keys(struct round *round)
     return status;
 }
 
-/* ---- writing what stays ---- */
+/* ---- writing the kept records ---- */
 
 static enum pst_status write_cleaned(struct round *round, struct segment *cleaned)
 {
@@ -354,7 +354,7 @@ static enum pst_status clean_segment(struct round *round, const struct segment *
 
     segment_reader_start(&round->reader, source, 0, source->size_bytes);
     while (status == PST_OK && (status = next_batch(round, &info, &bytes)) == PST_OK) {
-        /* the end of the group stays: a swap that a crash interrupts must know which segments it replaces */
+        /* Keep the group's last batch, so that recovery knows which segments an interrupted swap replaces. */
         bool keep_empty = last_of_group && round->reader.position >= round->reader.end;
         size_t before = round->out.length;
 
@@ -372,7 +372,8 @@ static enum pst_status clean_segment(struct round *round, const struct segment *
     return status == PST_EOF ? PST_OK : status;
 }
 
-/* Everything on disk, with the age of what it replaces (retention of records without timestamps). */
+/* Syncs the segment and gives it the file time of its newest source, which retention uses for records
+ * without timestamps. */
 static enum pst_status finish_segment(struct round *round, struct segment *cleaned,
                                       const struct segment *newest_source)
 {
@@ -388,7 +389,7 @@ static enum pst_status finish_segment(struct round *round, struct segment *clean
     if (status == PST_OK && fstat(newest_source->fd, &info) == 0) {
         struct timespec times[2] = {info.st_atim, info.st_mtim};
 
-        futimens(cleaned->fd, times); /* no data: a failure costs nothing but an exact age */
+        futimens(cleaned->fd, times); /* a failure only makes the segment look newer */
     }
     cleaned->indexes_saved = status == PST_OK;
     cleaned->sealed = true;
@@ -408,7 +409,7 @@ static enum pst_status clean_group(struct round *round, struct segment **sources
     if (status == PST_OK)
         status = finish_segment(round, cleaned, sources[count - 1]);
     if (status == PST_OK)
-        return log_swap_in(log, sources, count, cleaned); /* takes it over */
+        return log_swap_in(log, sources, count, cleaned); /* takes ownership of `cleaned` */
     if (cleaned != NULL)
         segment_remove(cleaned);
     segment_unref(cleaned);
@@ -419,8 +420,8 @@ static enum pst_status clean_group(struct round *round, struct segment **sources
     return status;
 }
 
-/* How many segments from sources[0] on become one: as large as segment.bytes allows, offsets within 31 bits.
- */
+/* Returns how many segments from sources[0] on are merged: as many as fit into segment.bytes and a 31-bit
+ * offset range. */
 static unsigned group_size(const struct round *round, struct segment **sources, unsigned count, int64_t end)
 {
     int64_t size = sources[0]->size_bytes;
@@ -467,7 +468,7 @@ static enum pst_status make_filter(struct round *round)
     };
     enum pst_status status = log_producers(round->log, &round->producers, &settings.producer_count);
 
-    cleaned_txns_free(round->txns); /* the walk begins again */
+    cleaned_txns_free(round->txns); /* the second pass starts from the beginning */
     round->txns = cleaned_txns_new();
     round->expected_until = 0;
     if (status != PST_OK || round->txns == NULL)
@@ -502,7 +503,7 @@ enum pst_status log_compact(struct log *log, const struct log_dirt *dirt,
     if (status == PST_OK)
         status = clean_segments(&round);
     pthread_mutex_lock(&log->append_lock);
-    if (log->cuts != cuts && status != PST_OFFLINE) /* it may have read what is gone */
+    if (log->cuts != cuts && status != PST_OFFLINE) /* the round may have read truncated records */
         status = PST_AGAIN;
     if (status == PST_OK)
         atomic_store(&log->cleaned_offset, round.end);

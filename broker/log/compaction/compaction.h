@@ -1,39 +1,40 @@
-/* Compaction of one log: of every key only the newest record stays, offsets as they were.
+/* Compacts one log: only the newest record of each key is kept, and offsets do not change.
  *
- * A round reads the dirty part into a key map, writes all segments up to its end anew ("….cleaned"), several
- * small ones into one, and swaps them in by renaming.  Published bytes are not touched: readers of an old
- * segment go on reading it.  What a crash leaves is finished or undone at the next start (README.md).
+ * A round reads the dirty part into a key map, rewrites all segments up to its end as "….cleaned" files,
+ * merging small ones, and swaps them in by renaming. Published bytes are not touched, so readers of an old
+ * segment can continue. The next start finishes or undoes what a crash leaves (../README.md).
  *
- * Thread: a worker; a log is compacted by one at a time. */
+ * Threads: one worker at a time compacts a log. */
 #ifndef PENSTOCK_BROKER_LOG_COMPACTION_COMPACTION_H
 #define PENSTOCK_BROKER_LOG_COMPACTION_COMPACTION_H
 
 #include "broker/log/log.h"
 
-/* What there is to do, in offsets and bytes (Kafka's LogToClean). */
+/* The part of a log that needs compaction, in offsets and bytes (Kafka's LogToClean). */
 struct log_dirt {
-    int64_t first_dirty; /* compacted below */
+    int64_t first_dirty; /* the log is compacted below this offset */
     int64_t end;         /* base offset of the first segment that may not be compacted yet */
     int64_t clean_bytes;
     int64_t dirty_bytes;
     bool overdue; /* max.compaction.lag.ms has passed */
-    bool future;  /* records stamped in the future hold it up: min.compaction.lag.ms counts from there */
+    /* timestamps in the future delay compaction, because min.compaction.lag.ms counts from them */
+    bool future;
 };
 
 bool log_is_compacted(struct log *log); /* cleanup.policy has "compact" */
 /* Blocks on the disk when a compaction lag is configured. */
 void log_measure_dirt(struct log *log, struct log_dirt *ret);
-/* dirty_bytes of all; 0 when there is nothing. */
+/* Returns the dirty share of the measured bytes, or 0 if nothing is dirty. */
 double log_dirty_ratio(const struct log_dirt *dirt);
-/* Whether the log is a compacted one and the topic's settings ask for a round now. */
+/* Whether the topic is compacted and its settings call for a round now. */
 bool log_wants_compaction(struct log *log, const struct log_dirt *dirt);
 
 struct compaction_settings {
-    uint64_t key_map_bytes; /* for the keys of the dirty part; what does not fit is left for another round */
+    uint64_t key_map_bytes; /* memory for the dirty keys; the rest is left for another round */
     double key_map_load;    /* share of slots that may be used, 0 to 1 */
     uint32_t io_buffer_bytes;
-    void (*used_disk)(void *arg,
-                      uint64_t bytes); /* after each step of input or output: may wait.  NULL: no */
+    /* Called after each read or write, and may sleep to throttle. May be NULL. */
+    void (*used_disk)(void *arg, uint64_t bytes);
     void *arg;
 };
 
@@ -42,20 +43,22 @@ struct compaction_result {
     uint64_t bytes_written;
     int64_t segments_before;
     int64_t segments_after;
-    char text[512]; /* what is wrong where, for PST_CORRUPT and PST_FULL */
+    char text[512]; /* the error and its location, for PST_CORRUPT and PST_FULL */
 };
 
-/* One round.  PST_OK: everything below the new log_cleaned_offset() is compacted.
- * PST_AGAIN: given up because segments were deleted meanwhile, or the log is about to be closed;
- * PST_NOSPACE, PST_NOMEM: nothing has changed, try later;
- * PST_CORRUPT, PST_FULL: it will fail the same way again (result->text);
- * PST_OFFLINE: an input/output error, the log is offline. */
+/* Runs one round. Results:
+ * - PST_OK: everything below the new log_cleaned_offset() is compacted
+ * - PST_AGAIN: abandoned, because segments were deleted or truncated, or the log is closing
+ * - PST_NOSPACE, PST_NOMEM: nothing is lost; retry later
+ * - PST_CORRUPT, PST_FULL: a retry would fail the same way; see ret->text
+ * - PST_OFFLINE: an I/O error has taken the log offline */
 MUST_CHECK enum pst_status log_compact(struct log *log, const struct log_dirt *dirt,
                                        const struct compaction_settings *settings,
                                        struct compaction_result *ret);
-/* Where the last round ended; -1: never compacted. */
+/* Returns where the last round ended, or -1 if the log was never compacted. */
 int64_t log_cleaned_offset(const struct log *log);
-/* A round under way, or to come, ends soon with PST_AGAIN: the log will be closed or deleted. */
+/* Makes the current and any later round end soon with PST_AGAIN. Call it before closing or deleting the
+ * log. */
 void log_stop_compaction(struct log *log);
 bool log_compaction_stopped(const struct log *log);
 

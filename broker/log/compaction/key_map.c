@@ -29,7 +29,7 @@ enum pst_status key_map_new(uint64_t count_max, double load, struct key_map **re
     if (map == NULL)
         return PST_NOMEM;
     map->count_max = count_max;
-    map->slot_count = (uint64_t)((double)count_max / load) + 1; /* one is always free: a search ends there */
+    map->slot_count = (uint64_t)((double)count_max / load) + 1; /* a free slot ends every search */
     map->slots = calloc(map->slot_count, sizeof *map->slots);
     if (map->slots == NULL || getrandom(map->seed, sizeof map->seed, 0) != sizeof map->seed) {
         key_map_free(map);
@@ -47,7 +47,7 @@ void key_map_free(struct key_map *map)
     free(map);
 }
 
-/* The key's slot, or the free one where it would go. */
+/* Returns the key's slot, or the free slot where it belongs. */
 static struct slot *find_key_slot(const struct key_map *map, struct str key, struct hash128 *ret_hash)
 {
     struct hash128 hash = siphash128(map->seed, key);

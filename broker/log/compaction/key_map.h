@@ -1,7 +1,7 @@
-/* Where the newest record of every key lies: what a compaction knows of the dirty part of a log.
+/* Maps each key in the dirty part of a log to the offset of its newest record.
  *
- * Keys are not kept, only 128 bits of keyed hash: 24 bytes a key whatever its length, so the memory has a
- * bound (log.cleaner.dedupe.buffer.size).  Thread: its owner's only. */
+ * The map stores only a keyed 128-bit hash of each key, so a slot takes 24 bytes whatever the key's
+ * length, and log.cleaner.dedupe.buffer.size bounds the memory. Threads: one thread owns a map. */
 #ifndef PENSTOCK_BROKER_LOG_COMPACTION_KEY_MAP_H
 #define PENSTOCK_BROKER_LOG_COMPACTION_KEY_MAP_H
 
@@ -15,13 +15,14 @@
 
 struct key_map;
 
-/* Room for count_max keys (at least 1) in count_max / load slots; 0 < load < 1.  PST_NOMEM. */
+/* Allocates count_max / load slots for count_max keys; count_max >= 1 and 0 < load < 1. Fails with
+ * PST_NOMEM. */
 MUST_CHECK enum pst_status key_map_new(uint64_t count_max, double load, struct key_map **ret);
-void key_map_free(struct key_map *map); /* NULL is fine */
+void key_map_free(struct key_map *map); /* accepts NULL */
 
-/* Offsets of one key come in rising order.  False: the map is full and the key is not in it. */
+/* The offsets of one key must arrive in rising order. Returns false if the key is new and the map is full. */
 bool key_map_put(struct key_map *map, struct str key, int64_t offset);
-/* -1: the key is not in the map. */
+/* Returns -1 if the key is not in the map. */
 int64_t key_map_get(const struct key_map *map, struct str key);
 
 #endif

@@ -15,14 +15,14 @@
 #define FILE_BYTES_MAX ((size_t)CHECKPOINT_COUNT_MAX * LINE_BYTES_MAX)
 
 struct stored_entry {
-    size_t topic_at; /* in names */
+    size_t topic_at; /* position in `names` */
     uint32_t topic_length;
     int32_t partition;
     int64_t offset;
 };
 
 struct offset_checkpoint {
-    struct stored_entry *entries; /* in the order of adding */
+    struct stored_entry *entries; /* in insertion order */
     unsigned *sorted;             /* indexes of entries by (topic, partition); NULL until sorted */
     unsigned count;
     unsigned capacity;
@@ -127,7 +127,7 @@ void offset_checkpoint_sort(struct offset_checkpoint *checkpoint)
         return;
     checkpoint->sorted = malloc(checkpoint->count * sizeof *checkpoint->sorted);
     if (checkpoint->sorted == NULL)
-        return; /* searches walk the entries then */
+        return; /* searches fall back to a linear scan */
     for (unsigned i = 0; i < checkpoint->count; i++)
         checkpoint->sorted[i] = i;
     qsort_r(checkpoint->sorted, checkpoint->count, sizeof *checkpoint->sorted, compare_entries, checkpoint);
@@ -239,7 +239,7 @@ enum pst_status offset_checkpoint_load(const char *dir_path, const char *file_na
     status = text_file_load(dir_path, file_name, FILE_BYTES_MAX, &content, &length, ret_reason);
     if (status != PST_OK)
         return status;
-    if (length == 0) /* Apache Kafka makes its checkpoints so at a first start */
+    if (length == 0) /* Apache Kafka creates empty checkpoints at its first start */
         status = PST_NOT_FOUND;
     else
         status = offset_checkpoint_parse(str_of_bytes(content, length), ret, ret_reason);
@@ -264,11 +264,11 @@ enum pst_status offset_checkpoint_save(const struct offset_checkpoint *checkpoin
     return text_file_save(files, dir_path, file_name, &text);
 }
 
-/* ---- clean stop ---- */
+/* ---- clean shutdown ---- */
 
 bool clean_shutdown_exists(const char *dir_path)
 {
-    /* not known is no: recovering once too often is safe */
+    /* An error counts as unclean: an unnecessary recovery is harmless. */
     return text_file_find(dir_path, CLEAN_SHUTDOWN_FILE) == PST_OK;
 }
 

@@ -1,8 +1,10 @@
-/* Small text files of a log directory: offsets per partition, and the marker of a clean stop.
+/* The small text files of a log directory: offset checkpoints and the clean-shutdown marker.
  *
- * An offset checkpoint is "0\n<count>\n<topic> <partition> <offset>\n...".  Written to X.tmp, synced,
- * renamed: a crash leaves the old or the new file.  Thread: owned by one at a time; loading and saving block.
- */
+ * An offset checkpoint has a line with the version (0), a line with the count, and a line "<topic>
+ * <partition> <offset>" per partition. It is written to X.tmp, synced and renamed, so a crash leaves the
+ * old or the new file.
+ *
+ * Threads: one thread owns a checkpoint at a time. Loading and saving block. */
 #ifndef PENSTOCK_BROKER_LOG_FILES_CHECKPOINT_H
 #define PENSTOCK_BROKER_LOG_FILES_CHECKPOINT_H
 
@@ -19,24 +21,25 @@
 #define CHECKPOINT_CLEANER_FILE        "cleaner-offset-checkpoint"
 #define CLEAN_SHUTDOWN_FILE            ".kafka_cleanshutdown"
 
-/* Partitions in one file; far above what one broker serves. */
+/* The most partitions in one file; far more than one broker serves. */
 #define CHECKPOINT_COUNT_MAX           1000000u
 
 struct offset_checkpoint;
 
 struct offset_checkpoint_entry {
-    struct str topic; /* lives as long as the checkpoint */
+    struct str topic; /* valid as long as the checkpoint */
     int32_t partition;
     int64_t offset;
 };
 
-struct offset_checkpoint *offset_checkpoint_new(void); /* empty; NULL: out of memory */
+struct offset_checkpoint *offset_checkpoint_new(void); /* returns NULL if out of memory */
 void offset_checkpoint_free(struct offset_checkpoint *checkpoint);
 
-/* PST_CORRUPT: not this format; *ret_reason says what, static.  Nothing is stored then. */
+/* Returns PST_CORRUPT, with a static string in *ret_reason, if the text is malformed. *ret is then
+ * unchanged. */
 MUST_CHECK enum pst_status offset_checkpoint_parse(struct str text, struct offset_checkpoint **ret,
                                                    const char **ret_reason);
-/* Loads dir_path/file_name; PST_NOT_FOUND: there is none, or an empty one; *ret_reason is set for
+/* Loads dir_path/file_name. Returns PST_NOT_FOUND if the file is missing or empty. *ret_reason is set for
  * PST_CORRUPT. */
 MUST_CHECK enum pst_status offset_checkpoint_load(const char *dir_path, const char *file_name,
                                                   struct offset_checkpoint **ret, const char **ret_reason);
@@ -44,25 +47,25 @@ MUST_CHECK enum pst_status offset_checkpoint_save(const struct offset_checkpoint
                                                   const struct file_ops *files, const char *dir_path,
                                                   const char *file_name);
 
-/* The caller adds each partition once.  PST_NOMEM; PST_FULL. */
+/* The caller adds each partition only once. Fails with PST_NOMEM or PST_FULL. */
 MUST_CHECK enum pst_status offset_checkpoint_add(struct offset_checkpoint *checkpoint, struct str topic,
                                                  int32_t partition, int64_t offset);
-/* The offset, or -1 when the partition is not in it.  Any number of threads, once offset_checkpoint_sort()
- * was called after the last add. */
+/* Returns the partition's offset, or -1 if it is not listed. Any number of threads may call this once
+ * offset_checkpoint_sort() has followed the last add. */
 int64_t offset_checkpoint_find(const struct offset_checkpoint *checkpoint, struct str topic,
                                int32_t partition);
 void offset_checkpoint_sort(struct offset_checkpoint *checkpoint);
 unsigned offset_checkpoint_count(const struct offset_checkpoint *checkpoint);
-/* In the order of adding (or of the file); index < count. */
+/* Entries are in the order in which they were added or read. `index` must be below the count. */
 struct offset_checkpoint_entry offset_checkpoint_entry(const struct offset_checkpoint *checkpoint,
                                                        unsigned index);
 
-/* ---- the marker of a clean stop: its existence is what counts ---- */
+/* ---- the clean-shutdown marker: the shutdown was clean if the file exists ---- */
 
 bool clean_shutdown_exists(const char *dir_path);
-/* The broker epoch of that stop; -1: there is no marker, or it does not say. */
+/* Returns the broker epoch of that shutdown, or -1 if there is no marker or it has no epoch. */
 int64_t clean_shutdown_epoch(const char *dir_path);
-/* Durably; a missing marker is fine. */
+/* Removes the marker durably. A missing marker is not an error. */
 MUST_CHECK enum pst_status clean_shutdown_remove(const struct file_ops *files, const char *dir_path);
 MUST_CHECK enum pst_status clean_shutdown_write(const struct file_ops *files, const char *dir_path,
                                                 int64_t broker_epoch);

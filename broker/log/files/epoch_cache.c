@@ -12,7 +12,7 @@
 #define FILE_BYTES_MAX (32u + EPOCH_CACHE_COUNT_MAX * 32u)
 
 struct epoch_cache {
-    struct epoch_entry *entries; /* both members rise strictly */
+    struct epoch_entry *entries; /* both fields rise strictly */
     unsigned count;
     unsigned capacity;
 };
@@ -113,7 +113,7 @@ enum pst_status epoch_cache_load(struct epoch_cache *cache, const char *dir_path
     size_t length;
 
     status = text_file_load(dir_path, EPOCH_CACHE_FILE, FILE_BYTES_MAX, &content, &length, ret_reason);
-    if (status == PST_OK && length == 0) { /* as Apache Kafka makes it for a new partition */
+    if (status == PST_OK && length == 0) { /* Apache Kafka creates an empty file for a new partition */
         free(content);
         status = PST_NOT_FOUND;
     }
@@ -141,7 +141,7 @@ enum pst_status epoch_cache_save(const struct epoch_cache *cache, const struct f
 {
     struct buf text;
 
-    /* an idle partition need not pay a block for nothing */
+    /* An idle partition should not spend a disk block on an empty cache. */
     if (cache->count == 0 && text_file_find(dir_path, EPOCH_CACHE_FILE) == PST_NOT_FOUND)
         return PST_OK;
     epoch_cache_encode(cache, &text);
@@ -165,7 +165,7 @@ enum pst_status epoch_cache_assign(struct epoch_cache *cache, int32_t epoch, int
     status = reserve(cache, cache->count + 1);
     if (status != PST_OK)
         return status;
-    /* What is not before the new entry in both ways is of a history that did not last. */
+    /* An entry that does not precede the new one in both epoch and offset belongs to a diverged history. */
     while (cache->count > 0 && (cache->entries[cache->count - 1].epoch >= epoch ||
                                 cache->entries[cache->count - 1].start_offset >= start_offset))
         cache->count--;
@@ -191,7 +191,7 @@ bool epoch_cache_truncate_from_start(struct epoch_cache *cache, int64_t start_of
         gone++;
     if (gone == 0)
         return false;
-    gone--; /* the epoch of the first record that stays */
+    gone--; /* keep the epoch of the first remaining record */
     if (gone == 0 && cache->entries[0].start_offset == start_offset)
         return false;
     memmove(cache->entries, cache->entries + gone, (cache->count - gone) * sizeof *cache->entries);
@@ -200,7 +200,7 @@ bool epoch_cache_truncate_from_start(struct epoch_cache *cache, int64_t start_of
     return true;
 }
 
-/* ---- questions ---- */
+/* ---- lookups ---- */
 
 int32_t epoch_cache_latest(const struct epoch_cache *cache)
 {

@@ -1,8 +1,9 @@
-/* Which leader epoch begins at which offset: the file "leader-epoch-checkpoint" of a partition, held in
- * memory.
+/* The offset at which each leader epoch begins: a partition's "leader-epoch-checkpoint", held in memory.
  *
- * Epochs and start offsets both rise strictly.  Thread: under the log's lock; changes are in memory until
- * they are saved, which blocks.  What is not saved or lost is found again in the headers of the batches. */
+ * Epochs and start offsets both rise strictly. Changes stay in memory until they are saved, which blocks.
+ * Recovery finds unsaved or lost entries again in the batch headers.
+ *
+ * Threads: the caller holds the log's state_lock. */
 #ifndef PENSTOCK_BROKER_LOG_FILES_EPOCH_CACHE_H
 #define PENSTOCK_BROKER_LOG_FILES_EPOCH_CACHE_H
 
@@ -15,7 +16,7 @@
 #include <stdint.h>
 
 #define EPOCH_CACHE_FILE      "leader-epoch-checkpoint"
-/* Epochs kept per log; one is added per election, and retention drops those in front. */
+/* The most epochs per log. Each election adds one, and retention drops the oldest. */
 #define EPOCH_CACHE_COUNT_MAX 100000u
 #define NO_EPOCH              (-1)
 
@@ -26,25 +27,27 @@ struct epoch_entry {
 
 struct epoch_cache;
 
-struct epoch_cache *epoch_cache_new(void); /* empty; NULL: out of memory */
+struct epoch_cache *epoch_cache_new(void); /* returns NULL if out of memory */
 void epoch_cache_free(struct epoch_cache *cache);
 
-/* Replaces the entries by the text's ("0\n<count>\n<epoch> <start offset>\n...").  PST_CORRUPT: anything
- * else, or entries out of order; *ret_text (may be NULL) then names line and reason, static.  The cache is
- * unchanged then. */
+/* Replaces the entries with those of the text: a line with the version (0), a line with the count, and a
+ * line "<epoch> <start offset>" per entry. Returns PST_CORRUPT, and leaves the cache unchanged, if the
+ * text is malformed or the entries are out of order. *ret_reason is then a static string, unless
+ * ret_reason is NULL. */
 MUST_CHECK enum pst_status epoch_cache_parse(struct epoch_cache *cache, struct str text,
                                              const char **ret_reason);
-/* Loads dir_path/leader-epoch-checkpoint; a missing file is an empty cache. */
+/* Loads dir_path/leader-epoch-checkpoint. A missing file gives an empty cache. */
 MUST_CHECK enum pst_status epoch_cache_load(struct epoch_cache *cache, const char *dir_path,
                                             const char **ret_reason);
-/* The file's content.  A failure is in `to`. */
+/* Initializes `to` with the file's content. to->status reports a failure. */
 void epoch_cache_encode(const struct epoch_cache *cache, struct buf *to);
-/* Rewrites the file durably (temporary, fsync, rename); without entries none is begun. */
+/* Rewrites the file durably (temporary file, fsync, rename). Creates no file for an empty cache. */
 MUST_CHECK enum pst_status epoch_cache_save(const struct epoch_cache *cache, const struct file_ops *files,
                                             const char *dir_path);
 
-/* Epoch `epoch` begins at start_offset: entries that contradict it (same or later in either order) go.
- * *ret_changed: save is due.  PST_NOMEM, PST_FULL (unchanged); PST_INVALID: negative. */
+/* Records that `epoch` begins at start_offset, and drops the entries with the same or a later epoch or
+ * offset. *ret_changed says whether the file needs saving. Returns PST_INVALID for negative arguments;
+ * after PST_NOMEM or PST_FULL the cache is unchanged. */
 MUST_CHECK enum pst_status epoch_cache_assign(struct epoch_cache *cache, int32_t epoch, int64_t start_offset,
                                               bool *ret_changed);
 /* Both return whether anything changed. */
@@ -52,9 +55,10 @@ bool epoch_cache_truncate_from_end(struct epoch_cache *cache, int64_t end_offset
 bool epoch_cache_truncate_from_start(struct epoch_cache *cache, int64_t start_offset);
 
 int32_t epoch_cache_latest(const struct epoch_cache *cache); /* NO_EPOCH when empty */
-/* Of the record at `offset`; NO_EPOCH when not known. */
+/* Returns the epoch of the record at `offset`, or NO_EPOCH if it is unknown. */
 int32_t epoch_cache_at(const struct epoch_cache *cache, int64_t offset);
-/* Kafka's endOffsetFor: where the greatest known epoch <= `epoch` ends.  (-1, -1) when not known. */
+/* Kafka's endOffsetFor: finds where the greatest known epoch <= `epoch` ends, or (-1, -1) if that is
+ * unknown. */
 void epoch_cache_end(const struct epoch_cache *cache, int32_t epoch, int64_t log_end_offset,
                      int32_t *ret_epoch, int64_t *ret_end_offset);
 

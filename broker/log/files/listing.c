@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-/* "<20 digits>.log" or another suffix. */
+/* Parses "<20 digits>.log", or the same with another suffix. */
 static bool parse_segment_name(const char *name, int64_t *ret_base_offset, const char **ret_suffix)
 {
     if (strnlen(name, SEGMENT_NAME_LENGTH + 1) <= SEGMENT_NAME_LENGTH || name[0] < '0' || name[0] > '9')
@@ -18,7 +18,7 @@ static bool parse_segment_name(const char *name, int64_t *ret_base_offset, const
     return str_parse_i64(str_of_bytes(name, SEGMENT_NAME_LENGTH), ret_base_offset);
 }
 
-/* By offset, a segment before its transaction index, which has no size here. */
+/* Sorts by base offset, and a segment before the entry for its transaction index. */
 static int by_offset(const void *a, const void *b)
 {
     const struct listed_segment *left = a;
@@ -80,7 +80,7 @@ static enum pst_status note_name(struct listing *listing, unsigned *capacity, in
     return add_listed_segment(listing, capacity, &entry);
 }
 
-/* Each transaction index becomes a mark of the segment before it. */
+/* Merges each transaction index entry into the segment before it. */
 static void join_txns(struct listing *listing)
 {
     unsigned kept = 0;

@@ -1,4 +1,4 @@
-/* What a partition's directory holds, from reading it once: the names, and the sizes of its segments. */
+/* Reads a partition's directory once, and lists its segments with their sizes. */
 #ifndef PENSTOCK_BROKER_LOG_FILES_LISTING_H
 #define PENSTOCK_BROKER_LOG_FILES_LISTING_H
 
@@ -10,24 +10,24 @@
 struct listed_segment {
     int64_t base_offset;
     int64_t size_bytes;
-    bool has_txns; /* there is a .txnindex */
+    bool has_txns; /* the segment has a .txnindex */
 };
 
 struct listing {
-    struct listed_segment *segments; /* ascending; free them */
+    struct listed_segment *segments; /* sorted by base offset; the caller frees the array */
     unsigned count;
-    bool left_over;     /* a deletion or compaction was interrupted */
-    bool has_snapshots; /* of producers */
+    bool left_over;     /* a deletion, compaction or write was interrupted */
+    bool has_snapshots; /* there are producer snapshots */
 };
 
-/* Blocks.  PST_NOT_FOUND, PST_IO, PST_NOMEM: nothing to free. */
+/* Blocks. After PST_NOT_FOUND, PST_IO or PST_NOMEM there is nothing to free. */
 MUST_CHECK enum pst_status listing_read(const char *dir_path, struct listing *ret);
 
-/* The ending of a file's name that says that a deletion, a compaction or a write was interrupted (".deleted",
- * ".cleaned", ".swap", ".tmp"), or "". */
+/* Returns the suffix that marks a file as left over from an interrupted deletion, compaction or write
+ * (".deleted", ".cleaned", ".swap" or ".tmp"), or "". */
 const char *listing_unfinished_ending(const char *name);
 
-/* How much there is from the segment on that holds `offset`. */
+/* Returns the total size of the segment that holds `offset` and all later segments. */
 int64_t listing_bytes_from(const struct listing *listing, int64_t offset);
 
 #endif

@@ -27,9 +27,9 @@ struct log_dir {
     void (*failed)(struct log_dir *dir, const char *text, void *arg);
     void *failed_arg;
     _Atomic bool offline;
-    char *_Atomic reason; /* NULL: online, or not known */
-    _Atomic bool full;    /* writer: log_dir_watch_space */
-    _Atomic bool ran_out; /* of space, since log_dir_take_no_space */
+    char *_Atomic reason; /* NULL: online, or the reason is unknown */
+    _Atomic bool full;    /* written by log_dir_watch_space */
+    _Atomic bool ran_out; /* a write has run out of space since log_dir_take_no_space */
     _Atomic bool cordoned;
     _Atomic uint64_t deleted_bytes[LOG_DELETION_COUNT];
     _Atomic uint64_t cold_bytes;
@@ -44,7 +44,7 @@ static void explain_log_dir(char **ret_text, const char *path, const char *what,
         *ret_text = NULL;
 }
 
-/* 0 or the errno. */
+/* Returns 0 or an errno. */
 static int make_dirs(const struct file_ops *files, const char *path)
 {
     char *partial = str_dup(str_of(path));
@@ -71,8 +71,8 @@ static int make_dirs(const struct file_ops *files, const char *path)
     return error;
 }
 
-/* Kafka locks the same file in the same way (a record lock), so the two exclude each other.  0 or the errno;
- * EBUSY: it is locked. */
+/* Kafka takes the same record lock on the same file, so the two brokers exclude each other. Returns 0 or
+ * an errno; EBUSY if the file is locked. */
 static int take_lock(struct log_dir *dir)
 {
     struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
@@ -107,7 +107,7 @@ static void explain_lock(char **ret_text, const char *path, int error)
 
 static void look_at_file_system(struct log_dir *dir)
 {
-    /* These overwrite an allocated block in place; a file system that copies on write allocates again. */
+    /* These overwrite an allocated block in place. A copy-on-write file system would allocate again. */
     static const unsigned long mappable[] = {0xEF53 /* ext4 */, 0x58465342 /* XFS */, 0x01021994 /* tmpfs */};
     struct statfs info;
 

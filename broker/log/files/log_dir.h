@@ -1,7 +1,7 @@
-/* One entry of log.dirs: locked against a second broker, known by its meta.properties, online or failed.
+/* One entry of log.dirs. It is locked against a second broker, identified by its meta.properties, and
+ * either online or failed. A failed directory stays failed until the broker restarts (law 6).
  *
- * Threads: opening and closing by the control thread; state and space from any thread.  A failed directory
- * stays failed until the broker restarts: an input/output error is never retried into success. */
+ * Threads: the control thread opens and closes it; any thread may query its state and space. */
 #ifndef PENSTOCK_BROKER_LOG_FILES_LOG_DIR_H
 #define PENSTOCK_BROKER_LOG_FILES_LOG_DIR_H
 
@@ -16,81 +16,86 @@
 
 struct log_dir;
 
-/* Makes the directory when missing (parents too), takes the lock in ".lock", reads meta.properties.
- * PST_BUSY: another process (or handle) has the lock; PST_DENIED, PST_NOSPACE, PST_IO; PST_CORRUPT,
- * PST_UNSUPPORTED: meta.properties.  *ret_text (malloc'ed, may be NULL) explains any failure for people. */
+/* Creates the directory and its parents if they are missing, locks ".lock" and reads meta.properties.
+ * Errors:
+ * - PST_BUSY: another process or handle holds the lock
+ * - PST_CORRUPT, PST_UNSUPPORTED: meta.properties cannot be used
+ * - PST_DENIED, PST_NOSPACE, PST_IO
+ * *ret_text is NULL or a malloc'ed message for the operator. */
 MUST_CHECK enum pst_status log_dir_open(const struct file_ops *files, const char *path, struct log_dir **ret,
                                         char **ret_text);
-/* One that could not be opened: offline from the beginning.  NULL: out of memory. */
+/* Creates an offline placeholder for a directory that could not be opened. Returns NULL if out of memory. */
 struct log_dir *log_dir_new_failed(const char *path);
-/* Gives up the lock.  NULL is fine. */
+/* Releases the lock and frees `dir`, which may be NULL. */
 void log_dir_close(struct log_dir *dir);
 
-/* What meta.properties said at opening; NULL: there is none yet. */
+/* Returns the content of meta.properties, or NULL if there is no such file yet. */
 const struct meta_properties *log_dir_meta(const struct log_dir *dir);
-/* Checks the directory against this broker and writes meta.properties where it is missing or incomplete
- * (version 0, no directory id).  PST_INVALID: it belongs to another cluster or node, *ret_text (malloc'ed)
- * says which. */
+/* Checks that the directory belongs to this broker, and writes meta.properties if it is missing or
+ * incomplete (version 0, or no directory id). Returns PST_INVALID, with a malloc'ed *ret_text, if the
+ * directory belongs to another cluster or node. */
 MUST_CHECK enum pst_status log_dir_adopt(struct log_dir *dir, const char *cluster_id, int32_t node_id,
                                          char **ret_text);
 
 const char *log_dir_path(const struct log_dir *dir);
-/* Of a file in it, open since log_dir_open; -1: it was offline from the beginning. */
+/* Returns a descriptor of a file in the directory, open since log_dir_open; -1 for a placeholder. */
 int log_dir_descriptor(const struct log_dir *dir);
 struct uuid log_dir_id(const struct log_dir *dir); /* zero before log_dir_adopt */
 
-/* Whom to tell of a failure, once; set before the directory is shared.  Runs on the thread that met the
- * error, whatever locks that holds: it may only post or flag.  `text` is borrowed for the call. */
+/* Sets the function that is called once if the directory fails. Set it before the directory is shared. It
+ * runs on the thread that hit the error, which may hold any locks, so it may only post a message or set a
+ * flag. `text` is valid during the call. */
 void log_dir_on_failed(struct log_dir *dir, void (*failed)(struct log_dir *dir, const char *text, void *arg),
                        void *arg);
-/* Takes the directory offline.  The first call counts, later ones do nothing.  Any thread. */
+/* Takes the directory offline. Only the first call has an effect. Any thread. */
 void log_dir_fail(struct log_dir *dir, const char *text);
 bool log_dir_is_offline(const struct log_dir *dir);
-/* Why it failed; NULL: it did not, or it was offline from the beginning.  Valid as long as the directory. */
+/* Returns why the directory failed; NULL if it is online or a placeholder. Valid as long as `dir`. */
 const char *log_dir_reason(const struct log_dir *dir);
 
-/* False: a copy-on-write or unknown-to-be-safe file system, where a prefaulted page may still fault: appends
- * are written, never mapped.  Decided at opening. */
+/* Returns false on a copy-on-write or unknown file system, where a store to a populated page may still
+ * fail. Appends there never use a mapping. Decided by log_dir_open. */
 bool log_dir_can_map(const struct log_dir *dir);
 
-/* Looks whether reserve_bytes are free, on a small file system no more than percent_max of it.  Below, the
- * appends of clients are refused (log_dir_is_full) until a tenth more than that is free again.  Each change
- * is logged.  One caller at a time; blocks: worker. */
+/* Checks that the reserve is free: reserve_bytes, but at most percent_max of the file system. Below that,
+ * client appends are refused (log_dir_is_full) until the reserve and another tenth of it are free. Each
+ * change is logged. Runs on one worker at a time; blocks. */
 void log_dir_watch_space(struct log_dir *dir, int64_t reserve_bytes, unsigned percent_max);
 bool log_dir_is_full(const struct log_dir *dir);
-/* A write has failed for lack of space, which a quota or a lack of inodes causes with bytes still free.  Any
- * thread; NULL is fine. */
+/* Records that a write failed for lack of space, which a quota or a lack of inodes can cause while bytes
+ * are still free. `dir` may be NULL. Any thread. */
 void log_dir_note_no_space(struct log_dir *dir);
 bool log_dir_take_no_space(struct log_dir *dir); /* whether that happened since the last call */
 
-/* Somebody wants no more partitions in it (cordoned.log.dirs); those there are served as ever.  Any thread.
- */
+/* A cordoned directory (cordoned.log.dirs) should get no new partitions, but serves its existing ones. Any
+ * thread. */
 void log_dir_set_cordoned(struct log_dir *dir, bool cordoned);
 bool log_dir_is_cordoned(const struct log_dir *dir);
 
-/* Why records were deleted: retention.ms, retention.bytes; or somebody wanted it, for records or a topic. */
+/* Why records were deleted: retention.ms, retention.bytes, or a request to delete records or a topic. */
 enum log_deletion { LOG_DELETED_BY_TIME, LOG_DELETED_BY_SIZE, LOG_DELETED_ON_REQUEST, LOG_DELETION_COUNT };
-/* Any thread; NULL is fine. */
+/* `dir` may be NULL. Any thread. */
 void log_dir_note_deleted(struct log_dir *dir, enum log_deletion reason, int64_t size_bytes);
-uint64_t log_dir_deleted_bytes(const struct log_dir *dir, enum log_deletion reason); /* since the start */
+/* since the broker started */
+uint64_t log_dir_deleted_bytes(const struct log_dir *dir, enum log_deletion reason);
 
-/* Where to add the bytes of records that a consumer was sent and that had to come from the disk.  As long as
- * the directory. */
-_Atomic uint64_t *log_dir_cold_bytes(struct log_dir *dir); /* NULL stays NULL */
+/* Returns the counter of bytes that had to be read from disk for consumers. Valid as long as `dir`. */
+_Atomic uint64_t *log_dir_cold_bytes(struct log_dir *dir); /* returns NULL for NULL */
 
-/* How long a sync of records took.  Any thread. */
+/* Records how long a sync of records took. Any thread. */
 void log_dir_note_sync(struct log_dir *dir, int64_t duration_us);
-/* All of them since the directory was opened.  Any thread. */
+/* Copies the histogram of all syncs since the directory was opened. Any thread. */
 void log_dir_syncs(struct log_dir *dir, struct histogram *ret);
-/* One line of the log about those since the last call, when there were any.  Any thread. */
+/* Logs a summary of the syncs since the last call, if there were any. Any thread. */
 void log_dir_tell_syncs(struct log_dir *dir);
 
-/* Of the file system it is on (free: for us, without the reserve of root).  PST_IO. */
+/* Gets the size and free space of the file system, without the blocks reserved for root. Fails with
+ * PST_IO. */
 MUST_CHECK enum pst_status log_dir_space(const struct log_dir *dir, int64_t *ret_total_bytes,
                                          int64_t *ret_free_bytes);
 
-/* A free name beside a partition's directory "…/topic-N", for one that is not served under that name:
- * "…/topic-N.<32 hex><ending>", where a topic too long for a file name gives way.  malloc'ed. */
+/* Returns a unique malloc'ed path "…/topic-N.<32 hex><ending>" for a copy or a retired directory of the
+ * partition at "…/topic-N". The topic is shortened if the name would be too long. */
 char *log_dir_aside(const char *path, const char *ending);
 
 #endif

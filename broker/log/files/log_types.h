@@ -1,37 +1,37 @@
-/* What log.h offers its callers and the parts of a log need as well. */
+/* Types that both log.h and the files of this folder need. */
 #ifndef PENSTOCK_BROKER_LOG_FILES_LOG_TYPES_H
 #define PENSTOCK_BROKER_LOG_FILES_LOG_TYPES_H
 
 #include <stdint.h>
 
-/* A compressed batch may inflate to this much before it counts as hostile: about 100 times the default
- * max.message.bytes, what zstd makes of a batch of equal records. */
+/* A compressed batch that inflates beyond this size is treated as hostile. zstd can reach such a ratio, a
+ * few hundred times the default max.message.bytes, on a batch of equal records. */
 #define BATCH_INFLATED_BYTES_MAX (256u << 20)
 
 enum append_origin {
     APPEND_FROM_CLIENT,      /* a Produce request: everything is checked */
-    APPEND_FROM_COORDINATOR, /* our own records and markers: control batches allowed, offsets assigned */
+    APPEND_FROM_COORDINATOR, /* the broker's own records and markers: control batches are allowed */
     APPEND_FROM_LEADER,      /* replication: offsets and epochs are kept and must follow the end */
 };
 
 enum log_txn_state {
-    LOG_TXN_OPEN,   /* the producer's transaction has records here */
-    LOG_TXN_NONE,   /* its next transactional batch needs txn_verified */
-    LOG_TXN_FENCED, /* the producer id is used under a higher epoch by now */
+    LOG_TXN_OPEN,   /* the producer's transaction has records in this log */
+    LOG_TXN_NONE,   /* the producer's next transactional batch needs txn_verified */
+    LOG_TXN_FENCED, /* the producer id now has a higher epoch */
 };
 
-/* What a log knows of a producer. */
+/* A log's state for one producer. */
 struct log_producer {
     int64_t producer_id;
     int16_t producer_epoch;
     int32_t last_sequence;
-    int64_t last_offset; /* of its newest data batch, -1: only markers are known */
+    int64_t last_offset; /* of its newest data batch; -1 if only markers are known */
     int64_t last_timestamp_ms;
     int32_t coordinator_epoch;
-    int64_t txn_first_offset; /* -1: none open */
+    int64_t txn_first_offset; /* -1: no open transaction */
 };
 
-/* A segment's files stay open and its bytes readable until the last reference is gone.  Any thread. */
+/* A segment's files stay open and readable until its last reference is released. Any thread. */
 struct segment;
 void segment_ref(struct segment *segment);
 void segment_unref(struct segment *segment);

@@ -30,8 +30,8 @@ static struct str without_blanks_in_front(struct str s)
     return s;
 }
 
-/* Java's rule: the name ends at the first '=', ':' or blank; one separator and blanks around it are dropped.
- * Our values need no escapes, so a backslash makes the line unreadable. */
+/* Java's rule: the name ends at the first '=', ':' or blank, and one separator and the blanks around it
+ * are dropped. Valid values need no escapes, so a line with a backslash is rejected. */
 static bool split_property(struct str line, struct str *ret_name, struct str *ret_value)
 {
     size_t length = 0;
@@ -72,7 +72,7 @@ static bool parse_node_id(struct str text, int32_t *ret)
     return true;
 }
 
-/* NULL, or what is wrong. */
+/* Returns NULL, or a description of the error. */
 static const char *fill_meta_properties(const struct found *found, struct meta_properties *properties)
 {
     struct str node_id = properties->version == 0 ? found->broker_id : found->node_id;

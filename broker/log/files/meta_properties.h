@@ -1,4 +1,5 @@
-/* The file "meta.properties" of a log directory: whose it is.  Java properties, versions 0 and 1. */
+/* A log directory's "meta.properties", which names its cluster and node. Java properties, versions 0 and
+ * 1. */
 #ifndef PENSTOCK_BROKER_LOG_FILES_META_PROPERTIES_H
 #define PENSTOCK_BROKER_LOG_FILES_META_PROPERTIES_H
 
@@ -11,7 +12,7 @@
 #include <stdint.h>
 
 #define META_PROPERTIES_FILE  "meta.properties"
-/* Kafka's own ids have 22 characters; a little room for hand-made ones. */
+/* Kafka generates ids of 22 characters, but hand-made ones may be longer. */
 #define CLUSTER_ID_LENGTH_MAX 249
 #define NO_NODE_ID            (-1)
 
@@ -22,14 +23,14 @@ struct meta_properties {
     struct uuid directory_id;                   /* zero: none */
 };
 
-/* PST_CORRUPT: not parsable, a value is missing or bad; PST_UNSUPPORTED: another version.  *ret_reason says
- * what, static. */
+/* Returns PST_CORRUPT if the text is malformed or a value is missing or invalid, and PST_UNSUPPORTED for
+ * another version. *ret_reason is then a static string. */
 MUST_CHECK enum pst_status meta_properties_parse(struct str text, struct meta_properties *ret,
                                                  const char **ret_reason);
-/* PST_NOT_FOUND: no file.  Blocks. */
+/* Returns PST_NOT_FOUND if there is no file. Blocks. */
 MUST_CHECK enum pst_status meta_properties_load(const char *dir_path, struct meta_properties *ret,
                                                 const char **ret_reason);
-/* Always writes version 1.  Durable. */
+/* Writes the file durably, always in version 1. */
 MUST_CHECK enum pst_status meta_properties_save(const struct file_ops *files, const char *dir_path,
                                                 const struct meta_properties *properties);
 

@@ -16,8 +16,8 @@ int open_files_get(const struct file_ops *files, const char *path, int flags, _A
         return open_now;
     mine = files->open(path, O_RDWR | flags, 0644);
     open_now = FILE_CLOSED;
-    /* Another thread was first: before a file loses its name it is opened for those who hold it, so that one
-     * wins over whatever bears the name now. */
+    /* If another thread was first, its descriptor wins. A referenced file is opened before it is renamed
+     * or unlinked, so that descriptor is the right file even if the name now refers to another. */
     if (!atomic_compare_exchange_strong(fd, &open_now, mine)) {
         if (mine >= 0)
             files->close(mine);

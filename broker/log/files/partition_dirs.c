@@ -11,7 +11,7 @@
 /* A disk writes at least this much in the time of the two syncs that a partition saves. */
 #define DIRTY_KB_PER_PARTITION 256
 
-/* Dirty pages and pages under writeback, of the whole machine; -1: unknown. */
+/* Returns the size of the machine's dirty pages and pages under writeback, or -1 if it is unknown. */
 static long long unwritten_kb(void)
 {
     FILE *file = fopen("/proc/meminfo", "re");
@@ -69,7 +69,8 @@ static void remove_metadata(const struct file_ops *files, const struct partition
 void partition_dirs_create(const struct file_ops *files, sync_all_fn *sync, const char *root,
                            const struct uuid *topic_id, struct partition_dir *dirs, unsigned count)
 {
-    /* syncfs reports an error once for each descriptor, and others must see it on theirs, too. */
+    /* A new descriptor, because syncfs reports an error once per descriptor, and other callers must see it
+     * too. */
     int fd = open(root, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     struct sync_batch *batch = sync_batch_new(files);
 

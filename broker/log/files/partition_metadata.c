@@ -7,7 +7,7 @@
 
 #define FILE_BYTES_MAX 1024u
 
-/* The value of a line "name: value"; false: another line. */
+/* Takes the value from the next line, "name: value". Returns false if the line has another form. */
 static bool next_metadata_value(struct str *rest, const char *name, struct str *ret)
 {
     struct str line, word, more;

@@ -1,4 +1,4 @@
-/* The file "partition.metadata" of a partition: which topic id the directory belongs to. */
+/* A partition's "partition.metadata", which holds the id of its topic. */
 #ifndef PENSTOCK_BROKER_LOG_FILES_PARTITION_METADATA_H
 #define PENSTOCK_BROKER_LOG_FILES_PARTITION_METADATA_H
 
@@ -9,14 +9,14 @@
 
 #define PARTITION_METADATA_FILE "partition.metadata"
 
-/* Lines "version: 0" and "topic_id: <22 characters>".  PST_CORRUPT: another form, another version or the zero
- * id; *ret_reason says what, static. */
+/* Parses the lines "version: 0" and "topic_id: <22 characters>". Returns PST_CORRUPT, with a static string
+ * in *ret_reason, for any other form or version and for the zero id. */
 MUST_CHECK enum pst_status partition_metadata_parse(struct str text, struct uuid *ret_topic_id,
                                                     const char **ret_reason);
-/* PST_NOT_FOUND: no such file; PST_CORRUPT as above; PST_IO.  Blocks. */
+/* Returns PST_NOT_FOUND if there is no file, PST_CORRUPT as above, or PST_IO. Blocks. */
 MUST_CHECK enum pst_status partition_metadata_load(const char *dir_path, struct uuid *ret_topic_id,
                                                    const char **ret_reason);
-/* Durable. */
+/* Writes the file durably. */
 MUST_CHECK enum pst_status partition_metadata_save(const struct file_ops *files, const char *dir_path,
                                                    const struct uuid *topic_id);
 

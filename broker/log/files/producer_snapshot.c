@@ -1,4 +1,4 @@
-/* The snapshot files of producer_state.h: writing, finding, removing. */
+/* Writes, finds and removes the snapshot files of producer_state.h. */
 #include "broker/log/files/producer_state.h"
 
 #include <dirent.h>
@@ -20,7 +20,7 @@ static char *producer_snapshot_path(const char *dir_path, int64_t offset)
     return path;
 }
 
-/* The offset in a file name of exactly 20 digits and ".snapshot"; false: another file. */
+/* Parses the offset from a name of exactly 20 digits and ".snapshot". Returns false for any other name. */
 static bool parse_producer_snapshot(const char *name, int64_t *ret)
 {
     if (strspn(name, "0123456789") != OFFSET_DIGITS || strcmp(name + OFFSET_DIGITS, SUFFIX) != 0)
@@ -50,7 +50,7 @@ bool producer_snapshot_exists(const char *dir_path, int64_t offset)
     return exists;
 }
 
-/* The greatest offset of a snapshot in [offset_min, offset_max]; -1: none. */
+/* Finds the greatest snapshot offset in [offset_min, offset_max], or -1 if there is none. */
 static enum pst_status newest(const char *dir_path, int64_t offset_min, int64_t offset_max, int64_t *ret)
 {
     DIR *dir = opendir(dir_path);
@@ -82,7 +82,7 @@ static enum pst_status load_one(struct producer_state *state, const struct file_
     free(bytes);
     if (status != PST_CORRUPT && status != PST_UNSUPPORTED && status != PST_FULL)
         return status;
-    /* Unreadable: an older one and more replay serve as well. */
+    /* Remove the unreadable snapshot. An older one and a longer replay give the same state. */
     if (files->unlink(path) != 0 && errno != ENOENT)
         return pst_status_of_errno(errno);
     return PST_CORRUPT;
@@ -113,7 +113,7 @@ enum pst_status producer_snapshot_load(struct producer_state *state, const struc
         free(path);
         if (status == PST_OK)
             *ret_offset = offset;
-    } while (status == PST_CORRUPT); /* ends: each turn removes a file */
+    } while (status == PST_CORRUPT); /* terminates, because each pass removes a file */
     return status;
 }
 

@@ -8,9 +8,9 @@
 #include <stdlib.h>
 
 #define BUCKETS_MIN 8u
-/* Producers looked at when one has to make room. */
+/* The most producers examined for one eviction. */
 #define EVICT_STEPS 64u
-/* Unknown producers whose first batch was refused. */
+/* The most unknown producers whose refused first batch is remembered. */
 #define AWAITED_MAX 64u
 
 struct remembered_batch {
@@ -20,47 +20,47 @@ struct remembered_batch {
     int32_t offset_delta; /* last offset - first offset */
 };
 
-/* A transaction in this log, open or ended by a marker that is not below the high watermark yet. */
+/* A transaction that is open, or whose marker is not below the high watermark yet. */
 struct log_txn {
-    struct list link;       /* producer_state.txns, by first_offset */
-    struct list ended_link; /* producer_state.ended, by last_offset; in no list while it is open */
+    struct list link;       /* in producer_state.txns, sorted by first_offset */
+    struct list ended_link; /* in producer_state.ended, sorted by last_offset; unlinked while open */
     int64_t producer_id;
     int64_t first_offset;
     int64_t last_offset; /* of the marker; -1: open */
 };
 
 struct producer {
-    struct list link; /* producer_state.producers: the one that appended last is last */
+    struct list link; /* in producer_state.producers, most recent append last */
     struct producer *next_in_bucket;
-    struct log_txn *txn; /* the open one, in producer_state.txns; NULL: none */
+    struct log_txn *txn; /* the open transaction, in producer_state.txns; or NULL */
     int64_t id;
     int64_t last_timestamp_ms;
     int32_t coordinator_epoch; /* -1: no marker seen */
-    uint32_t markers;          /* since the producer is in memory */
+    uint32_t markers;          /* markers since the producer was loaded or first seen */
     int16_t epoch;
     uint8_t batch_count;
-    uint8_t batch_next; /* where the next one goes */
+    uint8_t batch_next; /* slot for the next batch */
     struct remembered_batch batches[PRODUCER_STATE_BATCHES];
 };
 
 struct awaited_batch {
-    int64_t producer_id; /* -1: none */
+    int64_t producer_id; /* -1: unused */
     int32_t sequence;
     int16_t epoch;
 };
 
 struct producer_state {
     int64_t expiration_ms;
-    struct producer **buckets; /* bucket_count, a power of two */
+    struct producer **buckets; /* bucket_count of them, a power of two */
     unsigned bucket_count;
     unsigned count;
     struct list producers;  /* struct producer */
     struct list txns;       /* struct log_txn */
-    struct list ended;      /* those of them that have ended */
-    struct list *expire_at; /* where the next producer_state_expire goes on; NULL: from the front */
-    struct producer *spare; /* what an update of an unknown producer takes */
+    struct list ended;      /* the transactions in `txns` that have ended */
+    struct list *expire_at; /* where producer_state_expire continues; NULL: at the front */
+    struct producer *spare; /* preallocated for the update of an unknown producer */
     struct log_txn *spare_txn;
-    struct awaited_batch *awaited; /* AWAITED_MAX, the oldest is replaced; NULL: there was never one */
+    struct awaited_batch *awaited; /* ring of AWAITED_MAX entries; NULL until first needed */
     unsigned awaited_next;
 };
 
@@ -93,7 +93,7 @@ static void put_in_bucket(struct producer_state *state, struct producer *produce
     *bucket = producer;
 }
 
-/* Room for one more producer. */
+/* Makes room for one more producer. */
 static enum pst_status grow_table(struct producer_state *state)
 {
     unsigned bucket_count = state->bucket_count == 0 ? BUCKETS_MIN : state->bucket_count * 2;
@@ -112,7 +112,7 @@ static enum pst_status grow_table(struct producer_state *state)
     return PST_OK;
 }
 
-/* Takes it out of the order of appends. */
+/* Removes the producer from the list ordered by last append. */
 static void unlink_producer(struct producer_state *state, struct producer *producer)
 {
     if (state->expire_at == &producer->link)
@@ -133,7 +133,7 @@ static void forget(struct producer_state *state, struct producer *producer)
     free(producer);
 }
 
-/* Where all have transactions open there is one more for now. */
+/* If all examined producers have open transactions, none is evicted and the limit is exceeded for now. */
 static void evict_one(struct producer_state *state)
 {
     unsigned steps = 0;
@@ -150,7 +150,7 @@ static void evict_one(struct producer_state *state)
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct producer_state *producer_state_new(int64_t expiration_ms)
 {
@@ -247,7 +247,7 @@ static bool batch_is_transactional(const struct record_batch_info *batch)
     return (batch->attributes & RECORD_BATCH_TRANSACTIONAL) != 0;
 }
 
-/* Makes sure that the update of this producer finds the memory it needs. */
+/* Allocates the memory that the update of this producer will need. */
 static enum pst_status prepare_producer(struct producer_state *state, const struct producer *producer,
                                         bool opens_txn)
 {
@@ -305,7 +305,8 @@ void producer_state_await(struct producer_state *state, const struct record_batc
 {
     struct awaited_batch *awaited = find_awaited(state, batch->producer_id);
 
-    if (find_producer(state, batch->producer_id) != NULL) /* its sequences say what is missing */
+    /* the sequence check already detects a missing batch */
+    if (find_producer(state, batch->producer_id) != NULL)
         return;
     if (awaited != NULL && awaited->epoch == batch->producer_epoch &&
         awaited->sequence <= batch->base_sequence)
@@ -322,8 +323,7 @@ void producer_state_await(struct producer_state *state, const struct record_batc
     *awaited = (struct awaited_batch){batch->producer_id, batch->base_sequence, batch->producer_epoch};
 }
 
-/* Of a producer without history any sequence may be the next, unless an earlier one is known to be missing.
- */
+/* An unknown producer may begin with any sequence, unless an earlier batch is known to be missing. */
 static bool may_begin(const struct producer_state *state, const struct record_batch_info *batch,
                       int16_t txn_version)
 {
@@ -391,8 +391,8 @@ enum producer_verdict producer_state_check(struct producer_state *state,
     return PRODUCER_OK;
 }
 
-/* When every end raises the epoch (KIP-890), a marker with that of the records is a late one of an earlier
- * transaction; with none open it is a repetition, which does no harm. */
+/* When every transaction end bumps the epoch (KIP-890), a marker with the records' epoch is a late one
+ * from an earlier transaction. If no transaction is open, it is a harmless duplicate. */
 static bool marker_epoch_fits(const struct producer *producer, int16_t epoch, int16_t version)
 {
     if (version < 2 || epoch != producer->epoch)
@@ -417,7 +417,7 @@ enum producer_verdict producer_state_check_marker(struct producer_state *state,
 
 /* ---- update ---- */
 
-/* The producer, made from the spare when unknown, moved to the end of the order of appends. */
+/* Returns the producer, created from the spare if it is unknown, and marks it as the most recent. */
 static struct producer *touch(struct producer_state *state, int64_t producer_id)
 {
     struct producer *producer = find_producer(state, producer_id);
@@ -455,7 +455,7 @@ static void open_txn(struct producer_state *state, struct producer *producer, in
 
     state->spare_txn = NULL;
     *txn = (struct log_txn){.producer_id = producer->id, .first_offset = first_offset, .last_offset = -1};
-    /* Appends come in order; only a snapshot lists producers in another one. */
+    /* Appends arrive in offset order; only a snapshot lists producers in another order. */
     while (earlier != &state->txns &&
            CONTAINER_OF(earlier, struct log_txn, link)->first_offset > first_offset)
         earlier = earlier->previous;
@@ -482,7 +482,7 @@ enum pst_status producer_state_update(struct producer_state *state, const struct
     return PST_OK;
 }
 
-/* First offset of the earliest open transaction of another producer; -1: none. */
+/* Returns the first offset of the earliest open transaction of any other producer, or -1. */
 static int64_t first_open_of_others(const struct producer_state *state, int64_t producer_id)
 {
     LIST_FOR_EACH (link, &state->txns) {
@@ -619,7 +619,7 @@ struct snapshot_entry {
     be32_t offset_delta;
     be64_t timestamp;
     be32_t coordinator_epoch;
-    be64_t txn_first_offset; /* -1: none open */
+    be64_t txn_first_offset; /* -1: no open transaction */
 };
 static_assert(sizeof(struct snapshot_entry) == 46, "on-disk format");
 

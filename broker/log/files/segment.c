@@ -21,7 +21,7 @@ char *segment_file_path(const char *dir_path, int64_t base_offset, const char *s
     return asprintf(&path, "%s/%020" PRId64 "%s", dir_path, base_offset, suffix) < 0 ? NULL : path;
 }
 
-/* With another ending than the segment's own for a file about to be renamed. */
+/* Returns the path of one of the segment's files. `ending` differs from the segment's own for a rename. */
 static char *path_beside(const struct segment *segment, const char *suffix, const char *ending)
 {
     size_t stem = strlen(segment->path) - strlen(".log") - strlen(segment->ending);
@@ -51,7 +51,7 @@ void segment_unref(struct segment *segment)
         segment_free(segment);
 }
 
-/* Closed, empty, without index of transactions. */
+/* The new segment is closed and empty, and has no transaction index. */
 static struct segment *segment_new(const struct file_ops *files, const char *dir_path, int64_t base_offset,
                                    const char *ending, int64_t now_ms)
 {
@@ -75,7 +75,7 @@ static struct segment *segment_new(const struct file_ops *files, const char *dir
     return segment;
 }
 
-/* A damaged one stays where it is until recovery has a better one. */
+/* A damaged index file stays in place until recovery has rebuilt it. */
 static enum pst_status open_txns(struct segment *segment, bool exists, bool is_new)
 {
     char *path = path_beside(segment, ".txnindex", segment->ending);
@@ -86,7 +86,7 @@ static enum pst_status open_txns(struct segment *segment, bool exists, bool is_n
                         : txn_index_new(segment->files, path, &segment->txns);
     if (status == PST_CORRUPT) {
         segment->txns_damaged = !is_new;
-        if (is_new) /* somebody left it there */
+        if (is_new) /* a stale file under the new segment's name */
             segment->files->unlink(path);
         status = txn_index_new(segment->files, path, &segment->txns);
     }
@@ -142,7 +142,8 @@ enum pst_status segment_new_listed(const struct file_ops *files, const char *dir
 
 enum pst_status segment_ready(const struct segment *segment)
 {
-    struct segment *unlocked = (struct segment *)(uintptr_t)segment; /* the descriptor is no part of it */
+    /* opening does not change the segment's content */
+    struct segment *unlocked = (struct segment *)(uintptr_t)segment;
 
     if (open_files_get(segment->files, segment->path, 0, &unlocked->fd) < 0)
         return pst_status_of_errno(errno);
@@ -254,8 +255,8 @@ static void add_offset_entry(struct segment *segment, int64_t offset, int64_t po
     segment->offset_count++;
 }
 
-/* Timestamps and offsets both rise strictly; an entry that would not is left out, as Kafka's maybeAppend
- * does. */
+/* Timestamps and offsets both rise strictly. An entry that breaks this is left out, as in Kafka's
+ * maybeAppend. */
 static void add_time_entry(struct segment *segment)
 {
     const struct time_index_entry *last =
@@ -386,7 +387,7 @@ static enum pst_status make_empty(const struct segment *segment, const char *pat
     return PST_OK;
 }
 
-/* Renamed when it is whole: half an index would pass for a whole one. */
+/* Writes a temporary file and renames it, because a partial index would pass for a complete one. */
 static enum pst_status write_index(const struct segment *segment, const char *suffix, const void *bytes,
                                    size_t length)
 {
@@ -396,7 +397,7 @@ static enum pst_status write_index(const struct segment *segment, const char *su
     enum pst_status status = PST_NOMEM;
     int fd;
 
-    if (path != NULL && length == 0) { /* nothing to lose, and nothing to wait for */
+    if (path != NULL && length == 0) { /* an empty index needs neither a rename nor a sync */
         status = make_empty(segment, path);
         goto done;
     }
@@ -470,7 +471,7 @@ void segment_clear_indexes(struct segment *segment)
     segment->indexes_saved = false;
 }
 
-/* An index of a segment is at most this large: segment.index.bytes cannot be set higher than int32. */
+/* The largest index file; segment.index.bytes is an int32. */
 #define INDEX_BYTES_MAX ((size_t)INT32_MAX)
 
 static enum pst_status read_index(const struct segment *segment, const char *suffix, size_t entry_bytes,
@@ -588,7 +589,7 @@ int64_t segment_stored_timestamp(const struct segment *segment)
         pread(fd, &last, sizeof last, info.st_size - (off_t)sizeof last) == (ssize_t)sizeof last)
         timestamp_ms = (int64_t)load_be64(last.timestamp.bytes);
     segment->files->close(fd);
-    return timestamp_ms > 0 ? timestamp_ms : NO_TIMESTAMP; /* 0: the zeros of a preallocated index */
+    return timestamp_ms > 0 ? timestamp_ms : NO_TIMESTAMP; /* 0 is the padding of a preallocated index */
 }
 
 enum pst_status segment_read_header(const struct segment *segment, int64_t position, int64_t end, bool wait,
@@ -614,7 +615,7 @@ enum pst_status segment_read_header(const struct segment *segment, int64_t posit
     if (got < 0)
         return pst_status_of_errno(errno);
     if (!wait && got < (ssize_t)sizeof raw && position + (ssize_t)sizeof raw <= end)
-        return PST_AGAIN; /* the next page is cold */
+        return PST_AGAIN; /* the next page is not cached */
     status = record_batch_read_header(raw, (size_t)got, ret);
     if (status != PST_OK || (int64_t)ret->size_bytes > end - position)
         return PST_CORRUPT;

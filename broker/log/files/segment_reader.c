@@ -41,7 +41,7 @@ static enum pst_status make_reader_room(struct segment_reader *reader, size_t le
     return PST_OK;
 }
 
-/* At least `length` bytes in the buffer, as many as fit.  PST_CORRUPT: the segment ends before. */
+/* Buffers at least `length` bytes, and as many more as fit. Returns PST_CORRUPT if the segment ends first. */
 static enum pst_status fill_reader(struct segment_reader *reader, size_t length)
 {
     enum pst_status status;
@@ -51,7 +51,7 @@ static enum pst_status fill_reader(struct segment_reader *reader, size_t length)
     if ((int64_t)length > reader->end - reader->position)
         return PST_CORRUPT;
     status = segment_ready(reader->segment);
-    if (status == PST_NOT_FOUND) /* somebody removed it */
+    if (status == PST_NOT_FOUND) /* another process removed the file */
         status = PST_CORRUPT;
     if (status == PST_OK)
         status = make_reader_room(reader, length);
@@ -71,7 +71,7 @@ static enum pst_status fill_reader(struct segment_reader *reader, size_t length)
         if (n < 0)
             return PST_IO;
         if (n == 0)
-            return PST_CORRUPT; /* shorter than it was */
+            return PST_CORRUPT; /* the file has shrunk */
         reader->to += (size_t)n;
     }
     return PST_OK;

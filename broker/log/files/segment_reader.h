@@ -1,6 +1,7 @@
-/* Reads a segment from front to back, batch by batch, in large steps.  Blocks: workers only.
+/* Reads a segment sequentially, batch by batch, through a large buffer. Every batch that it returns is
+ * whole and has a matching CRC.
  *
- * Every batch is whole and its CRC fits.  Thread: its owner's only. */
+ * Threads: one worker owns a reader; reads block. */
 #ifndef PENSTOCK_BROKER_LOG_FILES_SEGMENT_READER_H
 #define PENSTOCK_BROKER_LOG_FILES_SEGMENT_READER_H
 
@@ -13,18 +14,18 @@ struct segment_reader {
     int64_t end;
     uint8_t *buffer;
     size_t capacity;
-    size_t from; /* read and not yet given out: [from, to) */
+    size_t from; /* buffered bytes not returned yet: [from, to) */
     size_t to;
 };
 
-/* The buffer is taken at the first read and grows for a batch that is larger. */
+/* The buffer is allocated at the first read, and grows if a batch is larger. */
 void segment_reader_init(struct segment_reader *reader, size_t buffer_bytes);
 void segment_reader_free(struct segment_reader *reader);
-/* From `position`, where a batch begins, to `end`; drops what was read before. */
+/* Starts reading from `position`, a batch boundary, up to `end`. Discards the buffered bytes. */
 void segment_reader_start(struct segment_reader *reader, const struct segment *segment, int64_t position,
                           int64_t end);
-/* *ret_bytes lives until the next call.  PST_EOF at the end; PST_CORRUPT: the bytes at reader->position are
- * no whole batch with a fitting CRC; PST_IO; PST_NOMEM. */
+/* Reads the next batch; *ret_bytes is valid until the next call. Returns PST_EOF at the end, PST_CORRUPT
+ * if no whole batch with a matching CRC is at reader->position, or PST_IO or PST_NOMEM. */
 MUST_CHECK enum pst_status segment_reader_next(struct segment_reader *reader, struct record_batch_info *ret,
                                                const uint8_t **ret_bytes);
 

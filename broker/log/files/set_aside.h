@@ -4,9 +4,9 @@
 
 #include "common/os/file_ops.h"
 
-/* As rename(2): 0, or -1 with errno.  overlayfs cannot rename a directory of its lower layer; there the files
- * move one by one, which is not atomic.  partition.metadata moves last, so that a start after a crash still
- * sees that the rest belongs to the old topic.  Blocks; any thread. */
+/* Like rename(2): returns 0, or -1 with errno. overlayfs cannot rename a directory of its lower layer, so
+ * there the files move one by one, which is not atomic. partition.metadata moves last, so that a start
+ * after a crash still sees that the rest belongs to the old topic. Any thread; blocks. */
 int set_aside_rename(const struct file_ops *files, const char *from, const char *to);
 
 #endif

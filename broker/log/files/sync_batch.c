@@ -10,10 +10,10 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-/* A file that is to be renamed or removed. */
+/* A deferred rename or unlink. */
 struct change {
     struct list link;
-    const char *to; /* stored after `from`; NULL: it is removed */
+    const char *to; /* stored after `from`; NULL for an unlink */
     char from[];
 };
 
@@ -24,7 +24,7 @@ struct sync_batch {
     struct list changes; /* in the order they were made; mutex */
 };
 
-static _Thread_local struct sync_batch *entered; /* file_ops know no owner */
+static _Thread_local struct sync_batch *entered; /* file_ops have no context argument */
 
 static int note_file_change(const char *from, const char *to)
 {
@@ -112,7 +112,7 @@ enum pst_status sync_batch_finish(struct sync_batch *batch, sync_all_fn *sync, i
     return status;
 }
 
-/* Before Linux 5.8 syncfs says nothing of data that could not be written. */
+/* Before Linux 5.8, syncfs does not report write errors. */
 static bool kernel_reports(void)
 {
     struct utsname name;
@@ -123,8 +123,8 @@ static bool kernel_reports(void)
            (major > 5 || (major == 5 && minor >= 8));
 }
 
-/* Not a layer above another file system, whose errors it does not see, nor one whose server syncs by itself.
- */
+/* Excludes stacked file systems, which do not see the errors of the layer below, and network file systems,
+ * whose server does its own syncing. */
 static bool file_system_is_known(int fd)
 {
     static const unsigned long known[] = {0xEF53 /* ext4 */, 0x58465342 /* XFS */, 0x9123683E /* btrfs */,

@@ -1,10 +1,10 @@
-/* Cutting the text files of a log directory into lines and words: views, nothing is copied.  Any thread. */
+/* Splits the text files of a log directory into lines and words, without copying. Any thread. */
 #ifndef PENSTOCK_BROKER_LOG_FILES_TEXT_LINE_H
 #define PENSTOCK_BROKER_LOG_FILES_TEXT_LINE_H
 
 #include "common/str.h"
 
-/* Takes the next line (without its '\n', and without a '\r' in front of that) off *rest; false at the end. */
+/* Takes the next line, without its LF or CRLF, from *rest. Returns false at the end. */
 static inline bool text_line_next(struct str *rest, struct str *ret)
 {
     const char *end;
@@ -23,7 +23,7 @@ static inline bool text_line_next(struct str *rest, struct str *ret)
     return true;
 }
 
-/* Takes the next word (no blanks in it) off *rest; false when only blanks are left. */
+/* Takes the next blank-separated word from *rest. Returns false if only blanks are left. */
 static inline bool text_word_next(struct str *rest, struct str *ret)
 {
     size_t from = 0;
@@ -39,7 +39,7 @@ static inline bool text_word_next(struct str *rest, struct str *ret)
     return ret->length > 0;
 }
 
-/* The next word as a number in [min, max]; false when there is none. */
+/* Takes the next word as a number. Returns false unless it is a number in [min, max]. */
 static inline bool text_number_next(struct str *rest, int64_t min, int64_t max, int64_t *ret)
 {
     struct str word;
@@ -51,7 +51,7 @@ static inline bool text_number_next(struct str *rest, int64_t min, int64_t max, 
     return true;
 }
 
-/* A line that is exactly one number. */
+/* Takes a line that consists of exactly one number. */
 static inline bool text_line_number(struct str *rest, int64_t min, int64_t max, int64_t *ret)
 {
     struct str line, more;

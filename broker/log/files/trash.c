@@ -76,7 +76,7 @@ enum pst_status trash_add(struct trash *trash, struct log_dir *dir, const char *
     return PST_OK;
 }
 
-/* Takes out something that is due; NULL: nothing is. */
+/* Takes an item that is due from the list. Returns NULL if there is none. */
 static struct trash_item *take_due(struct trash *trash)
 {
     int64_t now_us = clock_monotonic_us(trash->clock);
@@ -103,8 +103,8 @@ static bool is_dir(const char *path)
     return lstat(path, &info) == 0 && S_ISDIR(info.st_mode);
 }
 
-/* Removes one name inside; 0, or the errno; ENOENT: the directory is empty.  Partitions have no folders
- * inside. */
+/* Removes one file from the directory. Returns 0 or an errno; ENOENT if the directory is empty. A
+ * partition's directory has no subdirectories. */
 static int remove_one_inside(const struct trash *trash, const char *path)
 {
     DIR *dir = opendir(path);
@@ -127,7 +127,8 @@ static int remove_one_inside(const struct trash *trash, const char *path)
     return error;
 }
 
-/* One step of removing an item; 0: go on, ENOENT: it is gone. */
+/* Does one step of removing an item. Returns 0 if more remains, ENOENT if the item is gone, or another
+ * errno. */
 static int remove_step(const struct trash *trash, const char *path)
 {
     int error;
@@ -164,7 +165,7 @@ unsigned trash_step(struct trash *trash, unsigned unlink_max)
             if (error == 0 || error == ENOENT)
                 removed++;
         }
-        if (error == 0) { /* the rest next time */
+        if (error == 0) { /* continue at the next step */
             pthread_mutex_lock(&trash->lock);
             list_push_front(&trash->items, &item->link);
             pthread_mutex_unlock(&trash->lock);

@@ -1,8 +1,9 @@
-/* Files and directories waiting to be removed: after file.delete.delay.ms, off-loop, in bounded steps.
+/* Removes files and directories after file.delete.delay.ms, on a worker and in bounded steps.
  *
- * What is thrown away has been renamed before ("….deleted", "….<32 hex>-delete"), so that a restart finds and
- * removes what a crash left.  Published inodes are only unlinked, never cut.  Threads: add from any; step by
- * one worker at a time. */
+ * The caller renames them first ("….deleted", "….<32 hex>-delete"), so that a restart finds and removes
+ * what a crash left. Published files are only unlinked, never truncated.
+ *
+ * Threads: any thread may add; one worker at a time calls trash_step. */
 #ifndef PENSTOCK_BROKER_LOG_FILES_TRASH_H
 #define PENSTOCK_BROKER_LOG_FILES_TRASH_H
 
@@ -18,17 +19,18 @@
 struct log_dir;
 struct trash;
 
-/* Borrows both.  NULL: out of memory. */
+/* Both arguments must outlive the trash. Returns NULL if out of memory. */
 struct trash *trash_new(const struct clock *clock, const struct file_ops *files);
-/* Forgets what is left; the files stay for the next start. */
+/* Pending files stay on disk for the next start to remove. */
 void trash_free(struct trash *trash);
 
-/* Removes the file or the whole directory at `path` (copied) delay_ms from now.  Failures other than "not
- * there" take `dir` offline (NULL: are ignored).  PST_NOMEM: not taken, the next start will find it. */
+/* Schedules the file or directory at `path`, which is copied, for removal in delay_ms. An error other than
+ * ENOENT then takes `dir` offline, unless `dir` is NULL. After PST_NOMEM the path stays until the next
+ * start. */
 MUST_CHECK enum pst_status trash_add(struct trash *trash, struct log_dir *dir, const char *path,
                                      int64_t delay_ms);
 
-/* Removes what is due, at most unlink_max files.  Returns how many were removed.  Blocks; worker. */
+/* Removes at most unlink_max files that are due, and returns their number. Runs on a worker; blocks. */
 unsigned trash_step(struct trash *trash, unsigned unlink_max);
 
 #endif

@@ -16,12 +16,13 @@
 struct txn_index {
     const struct file_ops *files;
     char *path;
-    _Atomic int fd; /* FILE_CLOSED: none yet, or not needed lately */
+    _Atomic int fd; /* FILE_CLOSED if there is no file yet, or it has been idle */
     int64_t last_offset;
-    _Atomic unsigned count; /* writer: the appender (release), after the bytes; readers: any (acquire) */
+    /* stored by the appender after the bytes (release); loaded by any thread (acquire) */
+    _Atomic unsigned count;
 };
 
-/* The marker comes after the first record: zeros, of a page that never reached the disk, are no entry. */
+/* A marker comes after the first record. This rejects the zeros of a page that never reached the disk. */
 static bool is_possible(const struct aborted_txn *txn)
 {
     return txn->first_offset >= 0 && txn->last_offset > txn->first_offset;
@@ -45,7 +46,7 @@ static void txn_entry_write(struct txn_index_entry *entry, const struct aborted_
     store_be64(&entry->last_stable_offset, (uint64_t)txn->last_stable_offset);
 }
 
-/* Opening the file changes nothing of the index itself: allowed for a const one, too. */
+/* Opening the file does not change the index's content, so a const index allows it. */
 static int file_of(const struct txn_index *index)
 {
     struct txn_index *unlocked = (struct txn_index *)(uintptr_t)index;
@@ -71,7 +72,7 @@ static enum pst_status read_entries(const struct txn_index *index, unsigned from
         if (n < 0)
             return PST_IO;
         if (n == 0)
-            return PST_CORRUPT; /* somebody cut the file */
+            return PST_CORRUPT; /* another process truncated the file */
         got += (size_t)n;
     }
     return PST_OK;
@@ -198,7 +199,7 @@ int txn_index_take_file(struct txn_index *index)
 void txn_index_keep_file(struct txn_index *index)
 {
     if (txn_index_count(index) > 0)
-        (void)file_of(index); /* without it a reader is told of an error */
+        (void)file_of(index); /* if this fails, the reader gets an error */
 }
 
 enum pst_status txn_index_renamed(struct txn_index *index, const char *path)
@@ -320,13 +321,14 @@ static bool search_step(void *arg, const struct aborted_txn *txn)
 
     if (txn->last_offset >= search->offset && txn->first_offset < search->end_offset)
         search->status = found_add(search->found, txn);
-    /* Everything open when this marker was written starts at or above its last stable offset. */
+    /* Every transaction that was open when this marker was written starts at or above its last stable
+     * offset. */
     if (txn->last_stable_offset >= search->end_offset)
         search->found->complete = true;
     return search->status == PST_OK && !search->found->complete;
 }
 
-/* The first of `count` entries whose marker is not below `offset`: they rise. */
+/* Finds the first of `count` sorted entries whose marker is not below `offset`. */
 static enum pst_status find_first(const struct txn_index *index, unsigned count, int64_t offset,
                                   unsigned *ret)
 {

@@ -1,7 +1,8 @@
-/* The aborted transactions whose marker lies in one segment: "<base offset>.txnindex", 34 bytes an entry.
+/* The aborted transactions whose marker lies in one segment: "<base offset>.txnindex", 34 bytes per entry.
+ * The file exists only if there is an entry.
  *
- * The file exists only when there is an entry.  One appender (under the log's append lock); readers take no
- * lock and see the entries complete when they started. */
+ * Threads: one appender, under the log's append lock. Readers take no lock, and see the entries that were
+ * complete when they started. */
 #ifndef PENSTOCK_BROKER_LOG_FILES_TXN_INDEX_H
 #define PENSTOCK_BROKER_LOG_FILES_TXN_INDEX_H
 
@@ -31,35 +32,36 @@ struct txn_index_entry {
 static_assert(sizeof(struct txn_index_entry) == 34, "on-disk format");
 static_assert(offsetof(struct txn_index_entry, last_stable_offset) == 26, "on-disk format");
 
-/* Entries one search may return: a hostile mix of producers must not make one fetch take all memory. */
+/* The most entries that one search returns, so that a hostile mix of producers cannot make a fetch exhaust
+ * memory. */
 #define TXN_INDEX_FOUND_MAX 100000u
 
 struct txn_index;
 
-/* Opens the index of a segment; a missing file is an empty index and stays missing until the first append.
- * PST_CORRUPT: size, version or order is wrong (recovery removes it and replays the segment); PST_IO;
+/* Opens the index of a segment. A missing file is an empty index, and is created by the first append.
+ * Returns PST_CORRUPT for a wrong size, version or order (recovery then rebuilds the index), or PST_IO or
  * PST_NOMEM. */
 MUST_CHECK enum pst_status txn_index_open(const struct file_ops *files, const char *path,
                                           struct txn_index **ret);
-/* Of a segment that is known to have none: as above, without looking. */
+/* Like txn_index_open for a segment that is known to have no index file. Does not touch the disk. */
 MUST_CHECK enum pst_status txn_index_new(const struct file_ops *files, const char *path,
                                          struct txn_index **ret);
-void txn_index_close(struct txn_index *index); /* NULL is fine */
+void txn_index_close(struct txn_index *index); /* accepts NULL */
 bool txn_index_is_open(const struct txn_index *index);
-/* Takes its file, which is synced, to be closed (open_files_finish); it is opened again when it is needed. */
+/* Takes the descriptor of the synced file, for open_files_finish. The file is reopened on demand. */
 int txn_index_take_file(struct txn_index *index);
-/* Opens its file, if it has one: because somebody will want it, or because it is about to lose its name.
- * Blocks. */
+/* Opens the file, if there is one, before a reader needs it or before it is renamed or unlinked. Blocks. */
 void txn_index_keep_file(struct txn_index *index);
-/* Its file has another name now.  PST_NOMEM. */
+/* Records the file's new path. Fails with PST_NOMEM. */
 MUST_CHECK enum pst_status txn_index_renamed(struct txn_index *index, const char *path);
 
-/* A new one under `path`, synced, with those entries whose marker lies below end_offset; without any there is
- * no file. */
+/* Creates a synced index at `path` with the entries whose marker is below end_offset. If there are none,
+ * no file is created. */
 MUST_CHECK enum pst_status txn_index_copy(const struct txn_index *from, int64_t end_offset, const char *path,
                                           struct txn_index **ret);
 
-/* PST_INVALID: not after the last entry.  PST_IO/PST_NOSPACE: nothing was added. */
+/* Returns PST_INVALID if the transaction does not come after the last entry. After PST_IO or PST_NOSPACE
+ * nothing was added. */
 MUST_CHECK enum pst_status txn_index_append(struct txn_index *index, const struct aborted_txn *txn);
 MUST_CHECK enum pst_status txn_index_flush(struct txn_index *index);
 unsigned txn_index_count(const struct txn_index *index);
@@ -69,14 +71,14 @@ struct txn_index_found {
     unsigned count;
     unsigned capacity;
     unsigned count_max; /* in; 0: TXN_INDEX_FOUND_MAX */
-    bool complete;      /* no later segment can hold another one: the search may stop */
+    bool complete;      /* no later segment can hold a match, so the search may stop */
 };
 
-/* Adds the aborted transactions overlapping [offset, end_offset).  PST_FULL: over their maximum.
- * Any thread; blocks when the file is cold. */
+/* Adds the aborted transactions that overlap [offset, end_offset) to `found`. Returns PST_FULL if they
+ * exceed its maximum. Any thread; blocks if the file is not cached. */
 MUST_CHECK enum pst_status txn_index_find(const struct txn_index *index, int64_t offset, int64_t end_offset,
                                           struct txn_index_found *found);
-/* Drops all entries, and whatever else the file holds.  Before the log is shared. */
+/* Empties the index and its file. Call it before the log is shared. */
 MUST_CHECK enum pst_status txn_index_clear(struct txn_index *index);
 
 #endif

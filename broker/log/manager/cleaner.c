@@ -22,11 +22,11 @@ struct cleaner_thread {
 struct cleaner {
     struct log_manager *manager;
     struct workers *workers;
-    int64_t last_ms; /* cleaner_tick's: of the last look */
+    int64_t last_ms; /* time of the last check; used only by cleaner_tick */
     _Atomic bool stopping;
-    _Atomic uint64_t read_bytes; /* since the start */
+    _Atomic uint64_t read_bytes; /* since the broker started */
     _Atomic uint64_t written_bytes;
-    _Atomic unsigned waiting; /* logs that asked for compaction at the last look */
+    _Atomic unsigned waiting; /* logs that needed compaction at the last check */
     pthread_mutex_t mutex;
     pthread_cond_t stopped;
     struct cleaner_settings settings; /* mutex */
@@ -34,9 +34,9 @@ struct cleaner {
     struct cleaner_thread threads[CLEANER_THREADS_MAX];
 };
 
-/* ---- speed ---- */
+/* ---- throttling ---- */
 
-/* Waits are taken when they are worth it, and cut into steps that notice the end. */
+/* Short waits are skipped. Long waits are split into steps, so that a stop is noticed. */
 #define WAIT_US_MIN  20000
 #define WAIT_STEP_US 10000
 
@@ -45,7 +45,7 @@ struct cleaning {
     struct log *log;
 };
 
-/* Under the mutex. */
+/* The caller holds the mutex. */
 static bool cleaner_is_ahead(struct cleaner *cleaner, uint64_t bytes)
 {
     return pace_wait_us(&cleaner->pace, clock_monotonic_us(cleaner->manager->env.clock), bytes,
@@ -67,7 +67,7 @@ static void cleaner_used_disk(void *arg, uint64_t bytes)
 
 /* ---- choosing ---- */
 
-/* Once for each start: all logs are looked at every few seconds. */
+/* Warns only once per log and run, because all logs are checked every few seconds. */
 static void tell_future(struct manager_log *entry, const struct log_dirt *dirt)
 {
     if (dirt->future && !atomic_exchange(&entry->future_told, true))
@@ -77,7 +77,7 @@ static void tell_future(struct manager_log *entry, const struct log_dirt *dirt)
                  log_path(entry->log), dirt->end);
 }
 
-/* Whether the log asks for a compaction. */
+/* Measures the log's dirty part, and returns true if it needs compaction. */
 static bool look_at_dirt(const struct cleaner *cleaner, struct manager_log *entry, struct log_dirt *dirt)
 {
     bool asks = false;
@@ -95,7 +95,7 @@ static bool look_at_dirt(const struct cleaner *cleaner, struct manager_log *entr
     return asks;
 }
 
-/* The dirtiest log that asks for compaction, held and marked; NULL: none does. */
+/* Returns the dirtiest log that needs compaction, held and marked as cleaning; NULL if there is none. */
 static struct manager_log *choose(struct cleaner *cleaner, struct log_dirt *ret_dirt)
 {
     struct log_manager *manager = cleaner->manager;
@@ -124,7 +124,7 @@ static struct manager_log *choose(struct cleaner *cleaner, struct log_dirt *ret_
     }
     cleaner->waiting = waiting;
     pthread_mutex_lock(&manager->mutex);
-    if (best != NULL && best->cleaning) /* another thread was faster: the next look sees the rest */
+    if (best != NULL && best->cleaning) /* another thread took it; the next check finds the others */
         best = NULL;
     if (best != NULL)
         best->cleaning = true;
@@ -142,7 +142,7 @@ static void save_offsets(struct cleaner *cleaner)
 {
     enum pst_status status = log_manager_write_checkpoints(cleaner->manager, CHECKPOINT_CLEANED_OFFSET);
 
-    if (status != PST_OK) /* the next start compacts once more what is compact */
+    if (status != PST_OK) /* the next start will compact some records again */
         LOG_WARN("log.compaction.checkpoint", "reason=\"%s\"", pst_status_text(status));
 }
 
@@ -156,7 +156,7 @@ static struct cleaner_settings settings_now(struct cleaner *cleaner)
     return settings;
 }
 
-/* False: it did not work now, and would not at once. */
+/* Returns false after a failure that an immediate retry would repeat. */
 static bool compact(struct cleaner *cleaner, struct manager_log *entry, const struct log_dirt *dirt)
 {
     struct cleaning cleaning = {cleaner, entry->log};
@@ -184,7 +184,7 @@ static bool compact(struct cleaner *cleaner, struct manager_log *entry, const st
         save_offsets(cleaner);
         return true;
     case PST_AGAIN:
-    case PST_OFFLINE: /* reported where it happened */
+    case PST_OFFLINE: /* already logged */
         return true;
     case PST_CORRUPT:
     case PST_FULL:
@@ -220,7 +220,7 @@ static void run_cleaner(struct worker_job *job)
     pthread_mutex_unlock(&cleaner->mutex);
 }
 
-/* ---- counting ---- */
+/* ---- statistics ---- */
 
 bool cleaner_count(struct log_manager *manager, struct cleaner_counts *ret)
 {
@@ -247,7 +247,7 @@ bool cleaner_count(struct log_manager *manager, struct cleaner_counts *ret)
     return true;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 enum pst_status cleaner_new(struct log_manager *manager, const struct cleaner_settings *settings,
                             struct cleaner **ret)
@@ -281,7 +281,7 @@ void cleaner_set(struct cleaner *cleaner, const struct cleaner_settings *setting
         taken.key_map_load = LOAD_MIN;
     if (taken.key_map_load > LOAD_MAX)
         taken.key_map_load = LOAD_MAX;
-    if (workers_resize(cleaner->workers, taken.threads) != PST_OK) /* the others do all */
+    if (workers_resize(cleaner->workers, taken.threads) != PST_OK) /* the existing threads do the work */
         LOG_ERROR("log.compaction.threads", "wanted=%u", taken.threads);
     pthread_mutex_lock(&cleaner->mutex);
     cleaner->settings = taken;

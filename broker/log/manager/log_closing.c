@@ -1,4 +1,4 @@
-/* The end of all logs: closed in parallel, and where many have something to write, made durable together. */
+/* Closes all logs in parallel at shutdown. If many have files to write, they are synced together. */
 #include "broker/log/files/log_dir.h"
 #include "broker/log/files/sync_batch.h"
 #include "broker/log/log_internal.h"
@@ -6,25 +6,25 @@
 
 #include <stdlib.h>
 
-/* So many logs of a directory are synced one by one: a sync of the file system waits for what others write
- * there, too. */
+/* Up to this many logs of a directory are synced one by one, because a sync of the file system also waits
+ * for other programs' writes. */
 #define SINGLE_SYNCS_MAX 64u
 
 struct close_job {
     struct worker_job job;
     struct manager_log *entry;
-    struct sync_batch *batch; /* NULL: synced by itself */
+    struct sync_batch *batch; /* NULL: the log syncs its own files */
     enum pst_status status;
 };
 
-/* As log_close; the batch makes durable what the log holds and what is written now. */
+/* Like log_close, but the batch makes the records and the new files durable. */
 static enum pst_status close_in_batch(struct log *log, struct sync_batch *batch)
 {
     struct segment *active = log_active(log);
     const struct file_ops *files = active->files;
     enum pst_status status;
 
-    segment_ref(active); /* it may outlive the batch */
+    segment_ref(active); /* the segment may outlive the batch */
     log->env.files = active->files = sync_batch_enter(batch);
     atomic_store(&log->recovery_point, log->end_offset);
     status = log_close(log);
@@ -42,10 +42,10 @@ static void run_close(struct worker_job *job)
     close_job->status = close_job->batch == NULL ? log_close(log) : close_in_batch(log, close_job->batch);
 }
 
-/* Everything about one directory's part of the end. */
+/* The shutdown state of one directory. */
 struct ending {
     struct manager_dir *dir;
-    struct offset_checkpoint *ends; /* recovery points once all is durable */
+    struct offset_checkpoint *ends; /* the recovery points to save once everything is durable */
     struct sync_batch *batch;       /* NULL: its logs are synced one by one */
     enum pst_status status;
 };
@@ -71,7 +71,7 @@ static void begin_ending(const struct log_manager *manager, struct ending *endin
         ending->batch = sync_batch_new(manager->env.files);
 }
 
-/* The recovery points last: they may not be above what is durable. */
+/* Saves the recovery points last, because they must not exceed what is durable. */
 static enum pst_status end_dir(const struct log_manager *manager, struct ending *ending)
 {
     struct log_dir *dir = ending->dir->dir;

@@ -1,4 +1,4 @@
-/* The directories of a log manager: opening them, and what the last stop has left in them. */
+/* Opens the log manager's directories, and reads what the last shutdown left in them. */
 #include "broker/log/files/log_dir.h"
 #include "broker/log/files/meta_properties.h"
 #include "broker/log/files/trash.h"
@@ -69,7 +69,7 @@ static enum pst_status load_dir_checkpoint(const struct log_manager *manager, st
 
     if (status == PST_OK)
         return PST_OK;
-    if (status != PST_NOT_FOUND && status != PST_NOMEM) { /* as Kafka: everything is recovered from 0 on */
+    if (status != PST_NOT_FOUND && status != PST_NOMEM) { /* like Kafka, recover everything from offset 0 */
         char text[512];
 
         snprintf(text, sizeof text, "%s is not readable (%s): starting from offset 0", name,
@@ -80,7 +80,8 @@ static enum pst_status load_dir_checkpoint(const struct log_manager *manager, st
     return *ret == NULL ? PST_NOMEM : PST_OK;
 }
 
-/* "…/topic-0.<32 hex>-future": the move begins anew once the log is open.  Takes the path over. */
+/* Records a "…/topic-0.<32 hex>-future" directory, whose move restarts once the log is open. Takes
+ * ownership of `path`. */
 static void note_move(struct manager_dir *dir, char *path)
 {
     struct interrupted_move *move = calloc(1, sizeof *move);
@@ -93,7 +94,7 @@ static void note_move(struct manager_dir *dir, char *path)
     dir->moves = move;
 }
 
-/* What a stop has interrupted: a deletion goes on, a move is noted. */
+/* Resumes the deletions and records the moves that the last shutdown interrupted. */
 static void resume_deletions(struct log_manager *manager, struct manager_dir *home)
 {
     struct log_dir *dir = home->dir;
@@ -158,11 +159,11 @@ void log_manager_begin(struct log_manager *manager)
     }
 }
 
-/* Whether the broker can do without a directory that fails so. */
+/* Whether the broker can start without a directory that fails with this status. */
 static bool is_bearable(enum pst_status status)
 {
     return status == PST_IO || status == PST_DENIED || status == PST_NOSPACE || status == PST_NOT_FOUND ||
-           status == PST_EXISTS; /* as something else than a directory */
+           status == PST_EXISTS; /* the path exists but is not a directory */
 }
 
 static enum pst_status lock_dirs(struct log_manager *manager, char **ret_text)
@@ -175,7 +176,8 @@ static enum pst_status lock_dirs(struct log_manager *manager, char **ret_text)
         char *text = NULL;
 
         status = log_dir_open(manager->env.files, path, &dir->dir, &text);
-        if (is_bearable(status) && manager->settings.dir_count > 1) { /* the others live on */
+        /* continue with the other directories */
+        if (is_bearable(status) && manager->settings.dir_count > 1) {
             log_manager_report(manager, NULL, text != NULL ? text : path);
             dir->dir = log_dir_new_failed(path);
             status = dir->dir == NULL ? PST_NOMEM : PST_OK;

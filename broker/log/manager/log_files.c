@@ -1,13 +1,13 @@
-/* The bound on open files: whoever opens one when there are many closes those used least recently, of
- * whatever log. */
+/* Enforces the limit on open files. A thread that opens a file while many are open first closes the least
+ * recently used files of all logs. */
 #include "broker/log/log_internal.h"
 #include "broker/log/manager/log_manager_internal.h"
 
 #include <limits.h>
 #include <stdlib.h>
 
-#define CLOSED_AT_ONCE  32u /* segments of a log */
-#define FLUSHED_AT_ONCE 32u /* logs, one after the other, while others wait */
+#define CLOSED_AT_ONCE  32u /* segments per log */
+#define FLUSHED_AT_ONCE 32u /* logs flushed in turn while other threads wait */
 
 static int by_use(const void *a, const void *b)
 {
@@ -19,12 +19,13 @@ static int by_use(const void *a, const void *b)
 
 /* ---- one log ---- */
 
-/* Closes files not used after `used_until`, of segments that are durable up to `durable_end` and that nobody
- * refers to.  Most logs have one open, some a few: the rest is for the next time. */
+/* Closes the files of unreferenced segments that end at or below `durable_end` and were not used after
+ * `used_until`. Most logs have only a few open; any beyond CLOSED_AT_ONCE wait for the next pass. */
 static unsigned close_durable(struct log *log, int64_t durable_end, uint64_t used_until)
 {
     int fds[CLOSED_AT_ONCE][SEGMENT_OPEN_FILES];
-    bool active_too = pthread_mutex_trylock(&log->append_lock) == 0; /* else it is in use */
+    /* If the lock is taken, the active segment is in use. */
+    bool active_too = pthread_mutex_trylock(&log->append_lock) == 0;
     unsigned count = 0;
 
     pthread_mutex_lock(&log->state_lock);
@@ -87,7 +88,7 @@ static void close_durable_ones(struct files_pass *pass)
     }
 }
 
-/* One sync for each file system, where that can be done; else some logs are flushed, one after the other. */
+/* Syncs each file system once where that is possible, and otherwise flushes some logs one by one. */
 static void make_durable(const struct files_pass *pass)
 {
     unsigned flushed = 0;
@@ -112,7 +113,7 @@ static void make_durable(const struct files_pass *pass)
     }
 }
 
-/* Closes those used least recently, until half of the bound is left. */
+/* Closes the least recently used files until only half the limit is open. */
 static unsigned close_oldest(struct files_pass *pass)
 {
     unsigned keep = open_files_max() / 2;
@@ -156,7 +157,7 @@ static void close_some(struct log_manager *manager)
     atomic_store(&manager->files.tolerated, closed > 0 ? 0 : open_files_count() + open_files_max() / 8);
 }
 
-/* Files are closed before the bound is reached, so that others can be opened meanwhile. */
+/* Closing starts before the limit is reached, so that other files can be opened meanwhile. */
 static bool is_crowded(const struct log_manager *manager)
 {
     unsigned open = open_files_count();
@@ -172,7 +173,7 @@ void log_manager_bound_files(void *arg)
         return;
     if (pthread_mutex_trylock(&manager->files.mutex) != 0) {
         if (open_files_count() < open_files_max())
-            return; /* somebody is closing some */
+            return; /* another thread is closing files */
         pthread_mutex_lock(&manager->files.mutex);
     }
     if (is_crowded(manager))

@@ -1,4 +1,4 @@
-/* What is done to all logs from time to time: checkpoints, retention, flushes by time, removal of files. */
+/* Periodic work on all logs: checkpoints, retention, flushes by time and the removal of files. */
 #include "broker/log/compaction/compaction.h"
 #include "broker/log/files/log_dir.h"
 #include "broker/log/files/trash.h"
@@ -7,11 +7,11 @@
 
 #include <stdlib.h>
 
-#define UNLINKS_PER_STEP    64u /* then other work of the pool gets its turn */
+#define UNLINKS_PER_STEP    64u /* then the pool's other jobs get a turn */
 #define TICK_MS_MAX         1000
 #define SYNC_TIMES_MS       60000
 
-/* Of a small file system the reserve takes no more. */
+/* Caps the reserve on a small file system. */
 #define RESERVE_PERCENT_MAX 1u
 
 static int64_t now_ms(const struct log_manager *manager)
@@ -97,7 +97,7 @@ static const char *const checkpoint_files[] = {
     [CHECKPOINT_CLEANED_OFFSET] = CHECKPOINT_CLEANER_FILE,
 };
 
-/* Logs on their way to the directory have their start in its checkpoint now. */
+/* Records which log start the directory's checkpoint now has for each log that is moving there. */
 static void note_starts(struct log_manager *manager, struct manager_log *const *entries, size_t count,
                         unsigned dir, const struct offset_checkpoint *saved)
 {
@@ -197,7 +197,7 @@ static void run_periodic(struct worker_job *job)
         for (unsigned i = 0; i < manager->dir_count; i++)
             log_dir_watch_space(manager->dirs[i].dir, manager->settings.reserve_bytes, RESERVE_PERCENT_MAX);
         visit_logs(manager, work->kind);
-        atomic_store(&manager->files.tolerated, 0); /* some may be on disk by now */
+        atomic_store(&manager->files.tolerated, 0); /* some files may be synced by now */
         log_manager_bound_files(manager);
         break;
     case PERIODIC_RETENTION:
@@ -205,7 +205,7 @@ static void run_periodic(struct worker_job *job)
         break;
     case PERIODIC_TRASH:
         if (trash_step(manager->env.trash, UNLINKS_PER_STEP) == UNLINKS_PER_STEP && !manager->stopping) {
-            workers_submit(manager->env.syncers, job); /* others first */
+            workers_submit(manager->env.syncers, job); /* let other jobs run first */
             return;
         }
         break;
@@ -225,7 +225,7 @@ static void run_periodic(struct worker_job *job)
     pthread_mutex_unlock(&manager->mutex);
 }
 
-/* The others keep an eye on things that grow while a disk is slow. */
+/* The other kinds watch things that grow while a disk is slow, so they must not queue behind syncs. */
 static bool waits_for_disk(enum periodic kind)
 {
     return kind != PERIODIC_TICK && kind != PERIODIC_SYNC_TIMES;

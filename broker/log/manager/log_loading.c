@@ -1,4 +1,4 @@
-/* Opening logs: all at the start, in parallel; single ones later. */
+/* Opens logs: all existing logs in parallel at startup, and single ones later. */
 #include "broker/log/files/listing.h"
 #include "broker/log/files/log_dir.h"
 #include "broker/log/files/partition_dirs.h"
@@ -13,9 +13,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* New partitions made at a time: the workers have others to serve. */
+/* The most new partitions created at once; the workers have other jobs too. */
 #define OPENING_MAX 4u
-/* Opened at a time at the start, by as many workers as there are. */
+/* The most logs opened at once at startup, if there are that many workers. */
 #define LOADERS_MAX 64u
 #define PROGRESS_S  1
 
@@ -23,11 +23,11 @@
 struct load_job {
     struct worker_job job;
     struct log_manager *manager;
-    struct opening *opening;   /* NULL: at the start */
-    struct log_wanted *wanted; /* where its outcome goes */
+    struct opening *opening;   /* NULL at startup */
+    struct log_wanted *wanted; /* receives the outcome */
     unsigned dir;
-    char *name;  /* NULL: it may have to be made */
-    bool is_new; /* its directory was created just now */
+    char *name;  /* directory name; NULL if the directory may not exist yet */
+    bool is_new; /* the directory was just created */
     struct log_identity identity;
     struct log_known known;
     struct log *log;
@@ -35,10 +35,10 @@ struct load_job {
     enum log_loss loss;
     enum pst_status status;
     char *text;
-    struct load_job *next; /* finished */
+    struct load_job *next; /* in the list of planned or finished jobs */
 };
 
-/* The path and what the checkpoints say of it; the path is the caller's. */
+/* Fills in the path and the checkpointed offsets. The caller frees *ret_path. */
 static enum pst_status describe_opening(struct load_job *job, struct log_opening *ret, char **ret_path)
 {
     const struct manager_dir *home = &job->manager->dirs[job->dir];
@@ -55,7 +55,7 @@ static enum pst_status describe_opening(struct load_job *job, struct log_opening
                                 .log_start_checkpoint = -1,
                                 .cleaner_checkpoint = -1,
                                 .leader_epoch = job->known.leader_epoch};
-    /* of one that is made now the checkpoints say what a deleted one of that name was */
+    /* Checkpoint entries for a new log belong to a deleted log of the same name, and are ignored. */
     job->had_folder = job->name != NULL || (!job->is_new && access(*ret_path, F_OK) == 0);
     if (job->had_folder) {
         ret->recovery_point = offset_checkpoint_find(home->recovery_points, topic, partition);
@@ -113,9 +113,9 @@ static void load_job_free(struct load_job *job)
     free(job);
 }
 
-/* ---- all, at the start ---- */
+/* ---- all logs, at startup ---- */
 
-/* Renames a directory that is not ours any more, out of the way of a new topic of that name. */
+/* Renames a directory that this broker no longer serves, to free its name for a new topic. */
 static void set_aside(struct log_manager *manager, struct log_dir *dir, const char *path, const char *reason)
 {
     char *to = log_dir_aside(path, "-stray");
@@ -152,8 +152,8 @@ static struct uuid manager_dir_id(const struct log_manager *manager, unsigned di
     return log_dir_id(manager->dirs[dir].dir);
 }
 
-/* A crash at the end of a move leaves a partition in two directories, with the same in both.  True: the one
- * in `dir` gives way, because the metadata or else the order says so. */
+/* A crash at the end of a move leaves identical copies of a partition in two directories. Returns true if
+ * the copy in `dir` is the stray: the metadata decides, or else the order of the directories. */
 static bool is_second(const struct log_manager *manager, unsigned dir, const struct load_job *job)
 {
     struct uuid here = manager_dir_id(manager, dir);
@@ -171,8 +171,8 @@ static bool is_second(const struct log_manager *manager, unsigned dir, const str
     return false;
 }
 
-/* Whether the directory is to be opened.  Its topic id is only read here where a partition may be in two of
- * them: log_open checks it. */
+/* Whether the partition directory should be opened. Its topic id is read here only if there are several
+ * log directories; log_open checks it in any case. */
 static bool is_ours(struct log_manager *manager, const struct log_resolver *resolver, struct load_job *job)
 {
     const char *text = "the metadata does not assign it to this broker";
@@ -201,7 +201,7 @@ static bool is_ours(struct log_manager *manager, const struct log_resolver *reso
     return ours;
 }
 
-/* All logs that are opened at the start: the workers take one after the other. */
+/* The logs that are opened at startup. The workers take them one after the other. */
 struct load {
     struct log_manager *manager;
     struct load_job **jobs;
@@ -211,7 +211,7 @@ struct load {
     _Atomic unsigned next;
     _Atomic unsigned done;
     _Atomic int64_t verified_bytes;
-    _Atomic int64_t bytes; /* to be verified */
+    _Atomic int64_t bytes; /* total to be verified */
     pthread_mutex_t mutex;
     pthread_cond_t idle;
     unsigned runners; /* mutex */
@@ -249,8 +249,8 @@ static void tell_progress(const struct load *load, const struct log_resolver *re
         resolver->progress(resolver->arg, &progress);
 }
 
-/* Does `step` for each job on the workers, several at a time, and tells the resolver (may be NULL) how far it
- * is. */
+/* Runs `step` for each job on several workers, and reports the progress to the resolver, which may be
+ * NULL. */
 static void run_all(struct load *load, void (*step)(struct load *load, struct load_job *job),
                     const struct log_resolver *resolver)
 {
@@ -276,7 +276,7 @@ static void run_all(struct load *load, void (*step)(struct load *load, struct lo
     pthread_mutex_unlock(&load->mutex);
 }
 
-/* What an unclean stop leaves to verify. */
+/* Adds up the bytes to verify after an unclean shutdown. */
 static void measure_step(struct load *load, struct load_job *job)
 {
     struct log_opening opening;
@@ -328,7 +328,8 @@ static int by_job_name(const void *a, const void *b)
     return strcmp((*(struct load_job *const *)a)->name, (*(struct load_job *const *)b)->name);
 }
 
-/* Every directory there is, the partitions of a topic together: the resolver has less to do. */
+/* Lists all partition directories, sorted by name, so that the resolver sees a topic's partitions
+ * together. */
 static enum pst_status list_jobs(struct load *load)
 {
     struct log_manager *manager = load->manager;
@@ -368,7 +369,7 @@ static void tell_load_failure(struct log_manager *manager, const struct log_reso
 {
     char *path;
 
-    if (job->status == PST_EXISTS) { /* of another topic with that name */
+    if (job->status == PST_EXISTS) { /* the directory has another topic id */
         if (asprintf(&path, "%s/%s", log_dir_path(manager->dirs[job->dir].dir), job->name) < 0)
             return;
         set_aside(manager, manager->dirs[job->dir].dir, path, "it belongs to an earlier topic of that name");
@@ -398,7 +399,7 @@ enum pst_status log_manager_load(struct log_manager *manager, const struct log_r
         }
         run_all(&load, open_step, resolver);
     }
-    /* other records may be there when the next start believes the checkpoint */
+    /* Lower the checkpoint now: by the next start, other records may have taken those offsets. */
     if (manager->env.replicated && atomic_exchange(&manager->high_watermarks_fell, false))
         status = log_manager_write_checkpoints(manager, CHECKPOINT_HIGH_WATERMARK);
     for (unsigned i = 0; i < load.count; i++) {
@@ -412,9 +413,9 @@ enum pst_status log_manager_load(struct log_manager *manager, const struct log_r
     return status;
 }
 
-/* ---- single ones, later ---- */
+/* ---- single logs, later ---- */
 
-/* What one call of log_manager_open waits for. */
+/* Collects the finished jobs of one log_manager_open call. */
 struct opening {
     pthread_mutex_t mutex;
     pthread_cond_t finished;
@@ -460,7 +461,7 @@ static void run_open(struct worker_job *job)
     pthread_mutex_unlock(&opening->mutex);
 }
 
-/* Whether a new log should rather be in `a`. */
+/* Whether `a` is a better directory than `b` for a new log. */
 static bool is_better_dir(const struct manager_dir *a, const struct manager_dir *b)
 {
     if (log_dir_is_cordoned(a->dir) != log_dir_is_cordoned(b->dir))
@@ -468,9 +469,9 @@ static bool is_better_dir(const struct manager_dir *a, const struct manager_dir 
     return a->partitions < b->partitions;
 }
 
-/* Whether a log that no directory has may be created in any of them.  A replica whose directory this broker
+/* Whether a log that no directory has may be created in any of them. A replica whose directory this broker
  * does not have was on a disk that has been replaced or removed, unless an offline directory may be that
- * disk.  A standalone broker has no other copy, and waits for the disk. */
+ * disk. A standalone broker has no other copy, and waits for the disk. */
 static bool may_go_anywhere(const struct log_manager *manager, const struct uuid *directory)
 {
     if (uuid_is_zero(directory))
@@ -484,7 +485,7 @@ static bool may_go_anywhere(const struct log_manager *manager, const struct uuid
     return manager->env.replicated && log_manager_is_complete(manager);
 }
 
-/* dir_count: nowhere. */
+/* Returns the directory's index, or dir_count if none is usable. */
 static unsigned choose_dir(const struct log_manager *manager, struct str topic,
                            const struct log_wanted *wanted)
 {
@@ -505,7 +506,7 @@ static unsigned choose_dir(const struct log_manager *manager, struct str topic,
     return best;
 }
 
-/* Counts for choose_dir before it is there. */
+/* Makes choose_dir count a log that is still being opened. */
 static void reserve_place(struct log_manager *manager, unsigned dir, int change)
 {
     pthread_mutex_lock(&manager->mutex);
@@ -513,7 +514,7 @@ static void reserve_place(struct log_manager *manager, unsigned dir, int change)
     pthread_mutex_unlock(&manager->mutex);
 }
 
-/* NULL: the status says why. */
+/* Returns NULL on failure, with the reason in wanted->status. */
 static struct load_job *plan_open(struct log_manager *manager, struct str topic, const struct uuid *topic_id,
                                   const struct log_config *config, struct log_wanted *wanted)
 {
@@ -541,7 +542,7 @@ static struct load_job *plan_open(struct log_manager *manager, struct str topic,
     return job;
 }
 
-/* The entries of new partitions in their directories: one sync for all. */
+/* Makes the names of the new partitions durable, with one sync per log directory. */
 static void sync_parents(struct log_manager *manager, const struct load_job *opened)
 {
     for (unsigned i = 0; i < manager->dir_count; i++) {
@@ -645,7 +646,7 @@ void log_manager_open(struct log_manager *manager, struct str topic, const struc
         job->opening = &opening;
         under_way++;
         if (count == 1)
-            run_open(&job->job); /* not after all that the workers have to do */
+            run_open(&job->job); /* rather than queue behind the workers' other jobs */
         else
             workers_submit(manager->env.workers, &job->job);
     }

@@ -35,7 +35,7 @@ struct str log_name(struct str topic, int32_t partition, char to[LOG_NAME_BYTES_
     return str_of_bytes(to, (size_t)(length < LOG_NAME_BYTES_MAX ? length : LOG_NAME_BYTES_MAX - 1));
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void manager_free(struct log_manager *manager)
 {
@@ -226,7 +226,7 @@ void log_manager_each(struct log_manager *manager,
     pthread_mutex_unlock(&manager->mutex);
 }
 
-/* ---- what the directories can take ---- */
+/* ---- directory capacity ---- */
 
 bool log_manager_is_online(const struct log_manager *manager)
 {
@@ -237,7 +237,7 @@ bool log_manager_is_online(const struct log_manager *manager)
     return false;
 }
 
-/* Whether new logs may come into some directory that is not cordoned. */
+/* Whether some online directory is not cordoned. */
 static bool has_uncordoned(const struct log_manager *manager)
 {
     for (unsigned i = 0; i < manager->dir_count; i++) {
@@ -247,7 +247,7 @@ static bool has_uncordoned(const struct log_manager *manager)
     return false;
 }
 
-/* Directory, segment, two small files: a few blocks each. */
+/* A directory, a segment and two small files, of a few blocks each. */
 #define PARTITION_BYTES (32 * 1024)
 
 bool log_manager_has_room(const struct log_manager *manager, unsigned partition_count)
@@ -279,7 +279,7 @@ void log_manager_cordon(struct log_manager *manager, struct str list)
 
 /* ---- deleting ---- */
 
-/* Its directory has the name under which the table knows it. */
+/* A log's key in the table is the name of its directory. */
 static struct str log_key(const struct log *log)
 {
     return str_of(strrchr(log_path(log), '/') + 1);
@@ -350,8 +350,8 @@ void log_manager_hurry(struct log_manager *manager)
     atomic_store(&manager->stopping, true);
 }
 
-/* No log was opened: the directories stay as the last stop has left them, whatever that was.  But the broker
- * may have registered again, under another epoch. */
+/* No log was opened, so the directories stay as the last shutdown left them. Only the broker epoch is
+ * updated, because the broker may have registered again. */
 static enum pst_status leave_untouched(struct log_manager *manager)
 {
     enum pst_status status = PST_OK;
@@ -381,7 +381,7 @@ enum pst_status log_manager_close(struct log_manager *manager)
     cleaner_free(manager->cleaner);
     manager->cleaner = NULL;
     log_manager_settle(manager);
-    workers_drain(manager->env.workers); /* what the logs still had under way */
+    workers_drain(manager->env.workers); /* finish the logs' jobs */
     workers_drain(manager->env.syncers);
     if (!manager->has_begun)
         return leave_untouched(manager);

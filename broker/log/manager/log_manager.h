@@ -1,12 +1,13 @@
-/* Every partition's log of every log directory: opening, finding, checkpoints, retention, deletion, clean
- * stop.
+/* Manages the logs of all log directories: opening, lookup, checkpoints, retention, deletion and clean
+ * shutdown.
  *
- * Threads: new, load, create, delete, tick and close are the control thread's; log_manager_find and _each any
- * thread's.  Work that may block runs on log_env.workers.  Lock: one mutex (rank: above every log's locks)
- * that is never held across input/output.
+ * Startup has two steps. log_manager_new locks the directories and reads meta.properties, the checkpoints
+ * and what the last shutdown left. Once the metadata is known, log_manager_load opens the logs with a
+ * resolver that knows the topics.
  *
- * The order of a start: log_manager_new (locks, meta.properties, checkpoints, what the last stop left), then,
- * once the metadata is known, log_manager_load with a resolver that knows the topics. */
+ * Threads: the control thread creates, loads, opens, deletes, ticks and closes; any thread may call
+ * log_manager_find and log_manager_each. Blocking work runs on the pools in log_env. The manager's mutex
+ * is taken before any log's locks, and is never held across I/O. */
 #ifndef PENSTOCK_BROKER_LOG_MANAGER_LOG_MANAGER_H
 #define PENSTOCK_BROKER_LOG_MANAGER_LOG_MANAGER_H
 
@@ -20,171 +21,183 @@ struct log_manager;
 struct cleaner_settings; /* broker/log/manager/cleaner.h */
 
 struct log_manager_settings {
-    const struct log_env *env; /* borrowed; env->trash is set by the manager in its own copy */
+    const struct log_env *env; /* borrowed; the manager sets `trash` in its own copy */
     const char *const *dirs;   /* log.dirs, used during log_manager_new only */
     unsigned dir_count;
     int32_t node_id;
-    const char *cluster_id; /* NULL: what the directories say, or find_cluster_id, or a new random one */
-    /* Asked during log_manager_new only, where no directory has an id.  False: it cannot be found out,
-     * nothing starts.  There are other brokers then, and replicas (log_env).  NULL: a new random one. */
+    const char *cluster_id; /* NULL: take it from the directories or find_cluster_id, or generate one */
+    /* Called by log_manager_new if no directory has a cluster id. If it returns false, the start fails.
+     * Setting it implies a cluster, and so log_env.replicated. If NULL, a random id is generated. */
     bool (*find_cluster_id)(void *arg, char *ret, size_t size);
     void *find_cluster_id_arg;
-    int64_t broker_epoch; /* for the marker of a clean stop, until it is known better; -1: unknown */
+    int64_t broker_epoch; /* initial value for the clean-shutdown marker; -1: unknown */
     int64_t retention_check_interval_ms;
-    int64_t recovery_point_interval_ms;     /* log.flush.offset.checkpoint.interval.ms */
-    int64_t start_offset_interval_ms;       /* log.flush.start.offset.checkpoint.interval.ms */
-    int64_t high_watermark_interval_ms;     /* replica.high.watermark.checkpoint.interval.ms */
-    int64_t reserve_bytes;                  /* free space that clients cannot use up; 0: none */
-    sync_all_fn *sync_all;                  /* for a stop with many partitions; NULL: each syncs its files */
-    const struct cleaner_settings *cleaner; /* used during log_manager_new only; NULL: nothing is compacted */
-    /* A directory failed, or something was left behind or repaired: one line for people.  From any thread. */
+    int64_t recovery_point_interval_ms; /* log.flush.offset.checkpoint.interval.ms */
+    int64_t start_offset_interval_ms;   /* log.flush.start.offset.checkpoint.interval.ms */
+    int64_t high_watermark_interval_ms; /* replica.high.watermark.checkpoint.interval.ms */
+    int64_t reserve_bytes;              /* free space that clients cannot use up; 0: none */
+    /* syncs many partitions at once; NULL: each syncs its own files */
+    sync_all_fn *sync_all;
+    const struct cleaner_settings *cleaner; /* used during log_manager_new only; NULL disables compaction */
+    /* Receives a line for the operator when a directory fails or something is left behind or repaired.
+     * Called on any thread. */
     void (*report)(void *arg, struct log_dir *dir, const char *text);
     void *report_arg;
 };
 
-/* Opens and locks the directories.  One that cannot be used is offline while another can (reported); with
- * none left, or one that belongs to another cluster or node or is in use, nothing starts: *ret_text
- * (malloc'ed) says why. */
+/* Opens and locks the directories. An unusable directory is reported and stays offline. The call fails,
+ * with a malloc'ed *ret_text, if no directory is usable, or if one is in use or belongs to another cluster
+ * or node. */
 MUST_CHECK enum pst_status log_manager_new(const struct log_manager_settings *settings,
                                            struct log_manager **ret, char **ret_text);
-/* There are no other brokers, whatever the settings say.  Before the first log is opened. */
+/* Declares the broker standalone, whatever the settings say. Call it before the first log is opened. */
 void log_manager_stay_alone(struct log_manager *manager);
-/* A stop has begun: long work on all logs ends early.  Any thread. */
+/* Announces the shutdown, so that long work on all logs ends early. Any thread. */
 void log_manager_hurry(struct log_manager *manager);
-/* Closes all logs (in parallel), writes the checkpoints and, per directory where all went well, the marker of
- * a clean stop; then frees everything.  Where no log was ever opened, since the start has failed before, the
- * directories stay as they were.  Blocks.  PST_IO: some directory will have to recover. */
+/* Closes all logs in parallel, writes the checkpoints and, in each directory without errors, the
+ * clean-shutdown marker, then frees the manager. If the start failed before any log was opened, the
+ * directories stay as they were. Blocks. Returns PST_IO if a directory will need recovery. */
 MUST_CHECK enum pst_status log_manager_close(struct log_manager *manager);
 
 const char *log_manager_cluster_id(const struct log_manager *manager);
 unsigned log_manager_dir_count(const struct log_manager *manager);
 struct log_dir *log_manager_dir(const struct log_manager *manager, unsigned index);
 bool log_manager_is_complete(const struct log_manager *manager); /* no directory is offline */
-/* Whoever used the directories before closed them all: no record can be missing that somebody has seen. */
+/* Whether the last shutdown was clean in every directory, so that no record that a client has seen can be
+ * missing. */
 bool log_manager_was_closed(const struct log_manager *manager);
-/* The broker epoch of the last stop, when it was clean in every directory and all say the same; else -1. */
+/* Returns the broker epoch of the last shutdown if that was clean and all directories agree, and -1
+ * otherwise. */
 int64_t log_manager_last_broker_epoch(const struct log_manager *manager);
-/* What the marker of a clean stop will say.  Any thread before _close. */
+/* Sets the epoch for the clean-shutdown marker. Any thread, before log_manager_close. */
 void log_manager_set_broker_epoch(struct log_manager *manager, int64_t broker_epoch);
 typedef void interrupted_move_fn(void *arg, struct str topic, int32_t partition, struct log_dir *dir);
-/* Moves (broker/log/manager/log_move.h) to `dir` that the last stop has interrupted, each once.  Control
- * thread. */
+/* Calls fn once for each move (log_move.h) that the last shutdown interrupted; `dir` is its destination.
+ * Runs on the control thread. */
 void log_manager_each_interrupted_move(struct log_manager *manager, interrupted_move_fn *fn, void *arg);
 
 /* ---- opening ---- */
 
 enum log_resolution {
-    LOG_RESOLVED,     /* open it */
-    LOG_UNKNOWN,      /* leave the directory alone */
-    LOG_STRAY,        /* not ours any more: rename to "….<32 hex>-stray" and leave it */
-    LOG_DELETED_TOPIC /* the topic was deleted: delete the directory */
+    LOG_RESOLVED,     /* open the log */
+    LOG_UNKNOWN,      /* leave the directory untouched */
+    LOG_STRAY,        /* no longer assigned here: rename it to "….<32 hex>-stray" */
+    LOG_DELETED_TOPIC /* the topic was deleted: treated like LOG_STRAY */
 };
 
 struct log_identity {
     struct str topic;
     int32_t partition;
-    struct uuid topic_id; /* from partition.metadata; zero: not known */
+    struct uuid topic_id; /* from partition.metadata; zero: unknown */
 };
 
-/* What the metadata says of a partition. */
+/* What the metadata says about a partition. */
 struct log_known {
     struct uuid topic_id;
-    struct uuid directory; /* directory.id of the one that should hold it; zero: not known */
+    struct uuid directory; /* id of the assigned log directory; zero: unknown */
     int32_t leader_epoch;
     struct log_config config;
 };
 
 struct log_progress {
-    unsigned done; /* partitions, of `total` */
+    unsigned done; /* partitions opened, out of `total` */
     unsigned total;
-    int64_t verified_bytes; /* after an unclean stop, of `bytes` */
+    int64_t verified_bytes; /* verified after an unclean shutdown, out of `bytes` */
     int64_t bytes;
 };
 
-/* All are called from the thread that loads. */
+/* All functions are called on the thread that runs log_manager_load. */
 struct log_resolver {
-    /* Fills *ret for LOG_RESOLVED.  The partitions of a topic come one after the other. */
+    /* Fills *ret for LOG_RESOLVED. The partitions of a topic are passed consecutively. */
     enum log_resolution (*resolve)(void *arg, const struct log_identity *identity, struct log_known *ret);
-    /* One could not be opened; `text` (may be NULL) says why. */
+    /* Reports a log that could not be opened. `text`, which may be NULL, gives the reason. */
     void (*failed)(void *arg, const struct log_identity *identity, enum pst_status status, const char *text);
-    /* About once a second, as long as it takes. */
+    /* Called about once a second during loading. */
     void (*progress)(void *arg, const struct log_progress *progress);
     void *arg;
 };
 
-/* Opens what the directories hold and is not open yet, in parallel on the workers; blocks until all is done.
- * A log that fails does not stop the others.  PST_NOMEM, PST_IO (workers). */
+/* Opens all logs in the directories that are not open yet, in parallel on the workers, and blocks until
+ * that is done. A log that fails does not stop the others. Returns PST_NOMEM, or an error from writing the
+ * high watermark checkpoint. */
 MUST_CHECK enum pst_status log_manager_load(struct log_manager *manager, const struct log_resolver *resolver);
 
 /* One partition to be opened. */
 struct log_wanted {
     int32_t partition;
     int32_t leader_epoch;
-    struct uuid directory; /* directory.id of the one that should hold it; zero: not known */
+    struct uuid directory; /* id of the assigned log directory; zero: unknown */
     /* out */
     enum pst_status status;
     char *text; /* malloc'ed or NULL */
 };
-/* Opens partitions of a topic, each where it lies, or makes it: in the directory it should be in, or where
- * that is not known, or in a cluster is gone, in the online one with the fewest partitions, a cordoned one
- * last; several at a time on the workers, so that they share the disk's syncs.  Blocks. log_manager_find has
- * those whose status is PST_OK. PST_OFFLINE: that directory, or all, are offline; else as log_open.
- */
+/* Opens or creates partitions of a topic, several at a time on the workers so that they share the disk's
+ * syncs. Blocks.
+ *
+ * An existing log is opened where it is. A new log goes to its assigned directory. If that is unknown or,
+ * in a cluster, gone, it goes to the online directory with the fewest partitions, and to a cordoned one
+ * only as a last resort.
+ *
+ * log_manager_find returns the logs whose status is PST_OK. The status is PST_OFFLINE if no suitable
+ * directory is online, and otherwise that of log_open. */
 void log_manager_open(struct log_manager *manager, struct str topic, const struct uuid *topic_id,
                       const struct log_config *config, struct log_wanted *wanted, unsigned count);
-/* Deletes a log that this manager opened, of a deleted topic or because it has moved to another node; the
- * pointer is gone afterwards.  Waits for retention or flush of
- * this log to end.  Files go after file.delete.delay.ms.  Blocks. */
+/* Deletes and frees a log of this manager, because its topic was deleted or its replica has moved to
+ * another broker. Waits for the log's retention and flush jobs. The files are removed after
+ * file.delete.delay.ms. Blocks. */
 MUST_CHECK enum pst_status log_manager_delete(struct log_manager *manager, struct log *log);
-/* To be called once after deletions: takes the deleted logs out of the checkpoint files, where a new
- * partition of the same name would find them after a crash.  Blocks. */
+/* Call this once after a series of deletions. It removes the deleted logs from the checkpoint files, where
+ * a new partition of the same name would find their offsets after a crash. Blocks. */
 void log_manager_forget_deleted(struct log_manager *manager);
 
-/* Whether any directory has not failed. */
+/* Whether at least one directory is online. */
 bool log_manager_is_online(const struct log_manager *manager);
-/* Whether some directory that new partitions may come into has space for the files of so many.  Blocks. */
+/* Whether a directory that accepts new partitions has space for the files of this many. Blocks. */
 bool log_manager_has_room(const struct log_manager *manager, unsigned partition_count);
 
-/* What opening a log has shown about the records that it had at the last stop. */
+/* What opening a log has shown about the records that it had at the last shutdown. */
 enum log_loss {
     LOG_LOSS_NONE,    /* nothing is known to be missing */
-    LOG_LOSS_UNKNOWN, /* the stop was clean, but left no checkpoint to compare this log with */
-    LOG_LOSS_TAIL,    /* it ends below its checkpointed high watermark, or was cut after a clean stop */
-    LOG_LOSS_GAPS,    /* its files are smaller than at a clean stop: records may be missing anywhere */
-    LOG_LOSS_FOLDER,  /* no directory had its folder: it is new, or lost entirely */
+    LOG_LOSS_UNKNOWN, /* the shutdown was clean, but the log has no checkpoint to compare with */
+    /* the log ends below its checkpointed high watermark, or was truncated after a clean shutdown */
+    LOG_LOSS_TAIL,
+    LOG_LOSS_GAPS,   /* its files have shrunk since a clean shutdown: records may be missing anywhere */
+    LOG_LOSS_FOLDER, /* no log directory had the partition: it is new, or entirely lost */
 };
-/* Also of a log that is not open, which is LOG_LOSS_FOLDER or LOG_LOSS_NONE.  Blocks. */
+/* For a log that is not open, returns LOG_LOSS_FOLDER or LOG_LOSS_NONE. Blocks. */
 enum log_loss log_manager_loss(struct log_manager *manager, struct str topic, int32_t partition);
-/* The controllers know of all losses: a later start need not find them again.  Blocks. */
+/* Call this once the controllers know of all losses, so that a later start does not report them again.
+ * Blocks. */
 void log_manager_losses_reported(struct log_manager *manager);
 
-/* ---- finding ---- */
+/* ---- lookup ---- */
 
-/* NULL: not open.  Valid until log_manager_delete or _close. */
+/* Returns NULL if the log is not open. The log is valid until log_manager_delete or log_manager_close. */
 struct log *log_manager_find(struct log_manager *manager, struct str topic, int32_t partition);
 unsigned log_manager_count(struct log_manager *manager);
-/* Every open log, under the manager's mutex: fn must not block nor call the manager.  `topic` is borrowed. */
+/* Calls fn for every open log under the manager's mutex, so fn must not block or call the manager. `topic`
+ * is borrowed. */
 void log_manager_each(struct log_manager *manager,
                       void (*fn)(void *arg, struct str topic, int32_t partition, struct log *log), void *arg);
 
 /* ---- periodic work ---- */
 
-/* Hands what is due (checkpoints, retention, compaction, flush.ms, deletions) to the workers; never blocks.
- * Returns milliseconds until the next call makes sense, at most 1000.  Work of a kind is not started again
- * before it ended. */
+/* Hands due work (checkpoints, retention, compaction, flush.ms, deletions) to the workers; never blocks.
+ * Returns the milliseconds until the next call is due, at most 1000. Each kind of work runs only once at a
+ * time. */
 int64_t log_manager_tick(struct log_manager *manager);
-/* Takes other settings for the cleaner, if there is one.  Any thread before _close. */
+/* Changes the cleaner's settings, if there is a cleaner. Any thread, before log_manager_close. */
 void log_manager_set_cleaner(struct log_manager *manager, const struct cleaner_settings *settings);
-/* No new log is made in the directories that `list` names ("*": in none), as long as there is another one.
- * Any thread before _close. */
+/* Cordons the directories in `list` ("*" means all). They get new logs only if no other directory is
+ * available. Any thread, before log_manager_close. */
 void log_manager_cordon(struct log_manager *manager, struct str list);
-/* Waits until the work handed out so far is done (tests, close). */
+/* Waits until the periodic work that is running has finished. */
 void log_manager_settle(struct log_manager *manager);
-/* Writes all three checkpoints of every online directory now.  Blocks. */
+/* Writes all four offset checkpoints of every online directory now. Blocks. */
 MUST_CHECK enum pst_status log_manager_checkpoint(struct log_manager *manager);
 
-/* Splits "topic-0" at the last '-'.  False: not of that form (no number, leading zero or sign, empty topic).
- */
+/* Splits "topic-0" at the last '-'. Returns false if the topic is empty, or the number is missing or has a
+ * sign or a leading zero. */
 bool log_dir_name_parse(struct str name, struct str *ret_topic, int32_t *ret_partition);
 
 #endif

@@ -1,5 +1,4 @@
-/* The inside of the log manager, for the files that make it: log_manager.c (the table of logs), log_dirs.c,
- * log_loading.c, log_housekeeping.c, log_closing.c and cleaner.c. */
+/* The internals of the log manager, for the files of this folder. */
 #ifndef PENSTOCK_BROKER_LOG_MANAGER_LOG_MANAGER_INTERNAL_H
 #define PENSTOCK_BROKER_LOG_MANAGER_LOG_MANAGER_INTERNAL_H
 
@@ -16,46 +15,47 @@ enum checkpoint_kind {
     CHECKPOINT_CLEANED_OFFSET,
 };
 
-/* A log that was on its way to this directory at the last stop. */
+/* A log that was being moved to this directory at the last shutdown. */
 struct interrupted_move {
     struct interrupted_move *next;
-    char *path; /* of its copy */
+    char *path; /* of the partial copy */
 };
 
 struct manager_dir {
     struct log_dir *dir;
-    bool clean;           /* the last stop was */
-    int64_t broker_epoch; /* of the last stop, if it was clean; -1 */
+    bool clean;           /* the last shutdown was clean */
+    int64_t broker_epoch; /* of the last shutdown if it was clean, or -1 */
     unsigned partitions;
     struct offset_checkpoint *recovery_points;
     struct offset_checkpoint *start_offsets;
     struct offset_checkpoint *cleaned_offsets;
     struct offset_checkpoint *high_watermarks;
-    struct offset_checkpoint *sizes; /* of its logs at a clean stop, in bytes; NULL: not known */
-    int64_t sizes_epoch;             /* in the name of their file */
-    bool closed;                     /* all its logs, and everything is durable */
+    struct offset_checkpoint *sizes; /* log sizes in bytes at the clean shutdown; NULL: unknown */
+    int64_t sizes_epoch;             /* the epoch in the name of the sizes file */
+    bool closed;                     /* all its logs are closed and durable */
     struct interrupted_move *moves;
-    bool syncs_singly; /* no sync of the whole file system counts; files_bound's mutex, or the end */
+    bool syncs_singly; /* syncfs cannot be trusted here; files_bound's mutex, except at shutdown */
 };
 
 struct manager_log {
     struct log *log;
-    bool aside; /* between two directories: no job may look at it; mutex */
+    bool aside; /* switching directories, so jobs must skip it; mutex */
     char *topic;
     size_t topic_length;
     int32_t partition;
     unsigned dir;
-    enum log_loss loss; /* as found when it was opened */
-    unsigned users;     /* jobs that look at it; mutex */
-    bool cleaning;      /* or copied to another directory: one at a time; mutex */
-    _Atomic int
-        copied_to; /* index of that directory, whose checkpoints have the log too; -1: none; writer: mutex */
-    _Atomic int64_t start_there; /* the log start that directory's checkpoint has at least */
-    int64_t durable_end;      /* on disk below, though the recovery point may be lower; files_bound's mutex */
-    int64_t unsynced_end;     /* the same: what it is once a sync has ended */
-    _Atomic bool future_told; /* by the cleaner */
-    bool uncleanable;         /* compacting it failed for good; mutex */
-    _Atomic int64_t dirty_since_ms; /* it has asked for compaction since then, monotonic; 0: it does not */
+    enum log_loss loss; /* as found when the log was opened */
+    unsigned users;     /* jobs that hold this entry; mutex */
+    bool cleaning;      /* being compacted or moved, which exclude each other; mutex */
+    /* Index of the move's destination, whose checkpoints also list the log, or -1. Written under
+     * mutex. */
+    _Atomic int copied_to;
+    _Atomic int64_t start_there; /* the destination's checkpoint has at least this log start */
+    int64_t durable_end;         /* synced below, even if the recovery point is lower; files_bound's mutex */
+    int64_t unsynced_end;        /* becomes durable_end when the running sync ends; same mutex */
+    _Atomic bool future_told;    /* the cleaner has warned of timestamps in the future */
+    bool uncleanable;            /* compaction failed, and a retry would too; mutex */
+    _Atomic int64_t dirty_since_ms; /* monotonic time since which it needs compaction; 0: it does not */
 };
 
 enum periodic {
@@ -63,7 +63,7 @@ enum periodic {
     PERIODIC_START_OFFSET = CHECKPOINT_START_OFFSET,
     PERIODIC_HIGH_WATERMARK = CHECKPOINT_HIGH_WATERMARK,
     PERIODIC_RETENTION,
-    PERIODIC_TICK, /* flush.ms, windows of logs gone quiet */
+    PERIODIC_TICK, /* flush.ms, and the windows of quiet logs */
     PERIODIC_TRASH,
     PERIODIC_SYNC_TIMES,
     PERIODIC_COUNT,
@@ -80,93 +80,94 @@ struct periodic_work {
 
 struct cleaner;
 
-/* The bound on open files: broker/log/manager/log_files.c. */
+/* The state of the limit on open files (log_files.c). */
 struct files_bound {
     pthread_mutex_t mutex;
-    _Atomic unsigned tolerated; /* no look at all logs up to that many: none of them could be closed */
+    _Atomic unsigned tolerated; /* no file could be closed, so skip the search up to this count */
 };
 
 struct log_manager {
     struct log_env env;
     struct log_manager_settings settings;
     char cluster_id[CLUSTER_ID_LENGTH_MAX + 1];
-    _Atomic bool high_watermarks_fell; /* a log that was opened ends below its one in the checkpoint */
-    _Atomic int64_t broker_epoch;      /* for the marker of a clean stop */
+    _Atomic bool high_watermarks_fell; /* an opened log ends below its checkpointed high watermark */
+    _Atomic int64_t broker_epoch;      /* for the clean-shutdown marker */
     struct manager_dir *dirs;
     unsigned dir_count;
-    pthread_mutex_t checkpoint_lock; /* one writer of the checkpoint files; taken before any other lock */
+    pthread_mutex_t checkpoint_lock; /* serializes checkpoint writes; taken before any other lock */
     pthread_mutex_t mutex;
     pthread_cond_t idle;
     struct hashmap *logs; /* "topic-N" -> struct manager_log */
     struct periodic_work work[PERIODIC_COUNT];
     struct files_bound files;
     _Atomic bool stopping;
-    bool has_begun;          /* logs are open, or were */
-    struct cleaner *cleaner; /* NULL: nothing is compacted */
+    bool has_begun;          /* logs have been opened */
+    struct cleaner *cleaner; /* NULL: compaction is disabled */
 };
 
 #define LOG_NAME_BYTES_MAX 300
 
 /* The part of log_manager_new that opens, locks and reads the directories. */
 MUST_CHECK enum pst_status log_manager_open_dirs(struct log_manager *manager, char **ret_text);
-/* Before the first log is opened: from then on a stop is unclean until log_manager_close says otherwise. */
+/* Call this before the first log is opened. It removes the clean-shutdown markers, which only
+ * log_manager_close writes again. */
 void log_manager_begin(struct log_manager *manager);
 
-/* "topic-0" */
+/* Formats "topic-0". */
 struct str log_name(struct str topic, int32_t partition, char to[LOG_NAME_BYTES_MAX]);
 void log_manager_report(const struct log_manager *manager, struct log_dir *dir, const char *text);
-/* Puts an open log into the table.  PST_NOMEM. */
+/* Adds an open log to the table. Fails with PST_NOMEM. */
 MUST_CHECK enum pst_status log_manager_remember(struct log_manager *manager, struct str topic,
                                                 int32_t partition, unsigned dir, struct log *log,
                                                 enum log_loss loss);
 
-/* The entry of a log.  Mutex. */
+/* Returns a log's entry. The caller holds the mutex. */
 struct manager_log *log_manager_entry(struct log_manager *manager, const struct log *log);
-/* Takes it out of the table, once no job looks at it any more. */
+/* Removes the log from the table, and waits until no job holds its entry. */
 struct manager_log *log_manager_take(struct log_manager *manager, struct log *log);
-void log_manager_entry_free(struct manager_log *entry); /* NULL is fine */
-/* Between the two no job looks at the log's entry, which names another log and directory afterwards. */
+void log_manager_entry_free(struct manager_log *entry); /* accepts NULL */
+/* Between these two calls no job uses the log's entry. The second sets the entry's log and directory. */
 struct manager_log *log_manager_set_aside(struct log_manager *manager, const struct log *log);
 void log_manager_put_back(struct log_manager *manager, struct manager_log *entry, struct log *log,
                           unsigned dir);
 
-/* Removes a copy that does not become a log, under a name by which no start takes it up again. */
+/* Removes an abandoned copy. It is renamed first, so that no start resumes the move. */
 void log_manager_discard_copy(struct log_manager *manager, struct log_dir *dir, const char *path);
 
-/* Closes the files used least recently, when there are too many.  Blocks; no lock of a log is held. */
+/* Closes the least recently used files if too many are open. The caller holds no lock of a log. Blocks. */
 void log_manager_bound_files(void *manager);
-/* As log_manager_forget_deleted, for a log_env. */
+/* log_manager_forget_deleted in the form that log_env needs. */
 void log_manager_renew_checkpoints(void *manager);
-/* Makes everything in the directory durable.  False: each file has to be synced by itself, after an error for
- * good: whose it was is only told there. */
+/* Syncs the directory's whole file system. Returns false if each file has to be synced separately. After
+ * an error that is permanent, because only a sync of each file shows which one failed. */
 bool log_manager_sync_dir(const struct log_manager *manager, struct manager_dir *dir);
-/* A log that was just opened keeps its files only while there is room.  Blocks. */
+/* Closes the files of a newly opened log if many files are open. Blocks. */
 void log_rest(struct log *log);
 
-/* All logs at this moment, each held against deletion; malloc'ed, NULL: out of memory. */
+/* Returns all current logs in a malloc'ed array, each held against deletion; NULL if out of memory. */
 struct manager_log **log_manager_hold_all(struct log_manager *manager, size_t *ret_count);
 void log_manager_release(struct log_manager *manager, struct manager_log *entry);
-/* Closes all logs and frees their entries; manager_dir.closed says where all went well.  Nobody else looks at
- * a log any more, and no job does. */
+/* Closes all logs and frees their entries; manager_dir.closed says which directories had no error. No
+ * other thread or job may use a log any more. */
 void log_manager_close_logs(struct log_manager *manager);
-/* Sets when each kind of periodic work is due first. */
+/* Schedules the first run of each kind of periodic work. */
 void log_manager_plan_work(struct log_manager *manager);
 
-/* One checkpoint file of every online directory.  Blocks. */
+/* Writes one kind of checkpoint file in every online directory. Blocks. */
 MUST_CHECK enum pst_status log_manager_write_checkpoints(struct log_manager *manager,
                                                          enum checkpoint_kind kind);
 
-/* ---- log_sizes.c.  All block ---- */
+/* ---- log_sizes.c; all functions block ---- */
 
-void log_sizes_load(struct manager_dir *dir); /* once its broker_epoch is known */
-/* Before the marker of the clean stop is removed: keeps the file for a start that follows a kill. */
+void log_sizes_load(struct manager_dir *dir); /* needs dir->broker_epoch */
+/* Keeps the file for a start after a kill. Call it before the clean-shutdown marker is removed. */
 void log_sizes_keep(const struct log_manager *manager, struct manager_dir *dir);
 void log_sizes_remove(const struct log_manager *manager,
-                      const struct manager_dir *dir); /* the file that was loaded */
-/* Under the present broker epoch.  A failure, or NULL for `sizes`, is reported. */
+                      const struct manager_dir *dir); /* removes the loaded file */
+/* Saves the sizes under the current broker epoch. Reports a failure, or that `sizes` is NULL. */
 void log_sizes_save(const struct log_manager *manager, const struct manager_dir *dir,
                     const struct offset_checkpoint *sizes);
-/* Saves the sizes of all open logs.  At a stop, when no other thread uses the manager. */
+/* Saves the sizes of all open logs. Runs at shutdown, when no other thread uses the manager. */
 void log_sizes_record(struct log_manager *manager);
 
 #endif

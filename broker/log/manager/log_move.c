@@ -15,34 +15,34 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define COPY_BYTES       (1u << 20) /* read and written at once */
-#define REST_BYTES       (4 << 20)  /* so little may be left to copy while requests wait for the log */
-#define REST_BYTES_MAX   (64 << 20) /* the same when appends are about as fast as the copy */
+#define COPY_BYTES       (1u << 20) /* size of one read or write */
+#define REST_BYTES       (4 << 20)  /* the most left to copy while appends are paused */
+#define REST_BYTES_MAX   (64 << 20) /* the same limit if appends are about as fast as the copy */
 #define CLEANING_WAIT_US 10000
 
 struct log_move {
     struct log_manager *manager;
     struct log *log;
-    struct log *replacement;   /* the log where it is now */
-    bool log_gone;             /* deleted; control thread */
+    struct log *replacement;   /* the log in its new directory */
+    bool log_gone;             /* the log was deleted; control thread */
     struct manager_log *entry; /* held until log_move_copy returns */
-    unsigned cuts;             /* truncations of the log before this copy began */
+    unsigned cuts;             /* the log's truncation count when this copy began */
     unsigned from;
     unsigned to;
     char *old_path;
     char *copy_path;
     char *new_path;
-    uint8_t *buffer; /* COPY_BYTES, while files are copied: thousands of moves may wait */
-    bool exclusive;  /* no compaction until we let go; written by log_move_copy */
+    uint8_t *buffer; /* COPY_BYTES; allocated only while copying, because thousands of moves may be waiting */
+    bool exclusive;  /* this move excludes compaction; written by log_move_copy */
     bool done;
-    void (*copied)(void *arg, uint64_t bytes); /* NULL: requests wait for the rest */
+    void (*copied)(void *arg, uint64_t bytes); /* NULL during the final copy, when appends are waiting */
     void *copied_arg;
     _Atomic bool stopping;
     _Atomic int64_t copied_bytes;
     _Atomic int64_t copied_offset;
 };
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void move_free(struct log_move *move)
 {
@@ -100,7 +100,8 @@ enum pst_status log_move_new(struct log_manager *manager, struct log *log, unsig
         move_free(move);
         return PST_NOMEM;
     }
-    if (manager->env.files->mkdir(move->copy_path, 0755) != 0) { /* a stop from now on only delays the move */
+    /* from now on a shutdown only delays the move */
+    if (manager->env.files->mkdir(move->copy_path, 0755) != 0) {
         status = write_failed(move, pst_status_of_errno(errno));
         move_free(move);
         return status;
@@ -144,7 +145,7 @@ void log_move_free(struct log_move *move, bool go_on_later)
         pthread_mutex_lock(&manager->mutex);
         if (move->exclusive)
             move->entry->cleaning = false;
-        if (move->entry->copied_to == (int)move->to) /* else it is on its way to another by now */
+        if (move->entry->copied_to == (int)move->to) /* otherwise another move has taken over */
             move->entry->copied_to = -1;
         pthread_mutex_unlock(&manager->mutex);
     }
@@ -188,7 +189,7 @@ static enum pst_status copy_bytes(struct log_move *move, int from_fd, int to_fd,
         status = file_write_all(files, to_fd, move->buffer, (size_t)got, at);
         if (status != PST_OK)
             return write_failed(move, status);
-        (void)files->sync_range(to_fd, at, got); /* so that syncing ends soon */
+        (void)files->sync_range(to_fd, at, got); /* starts writeback, to shorten the later sync */
         at += got;
         move->copied_bytes += got;
         if (move->copied != NULL)
@@ -199,7 +200,8 @@ static enum pst_status copy_bytes(struct log_move *move, int from_fd, int to_fd,
     return PST_OK;
 }
 
-/* Makes the file `name` of the copy as long as `size_bytes` of what from_fd reads, from `keep_bytes` on. */
+/* Keeps the first `keep_bytes` of the copy's file `name`, and copies the rest up to `size_bytes` from
+ * from_fd. */
 static enum pst_status copy_file(struct log_move *move, int from_fd, const char *name, int64_t keep_bytes,
                                  int64_t size_bytes)
 {
@@ -224,7 +226,7 @@ static enum pst_status copy_file(struct log_move *move, int from_fd, const char 
     return status;
 }
 
-/* -1: there is none. */
+/* Returns -1 if there is no such file. */
 static int64_t moved_file_size(const char *dir, const char *name)
 {
     struct stat info;
@@ -246,8 +248,8 @@ static bool file_name_ends_with(const char *name, const char *ending)
     return length >= strlen(ending) && strcmp(name + length - strlen(ending), ending) == 0;
 }
 
-/* Brings one file of the copy up to date.  A .log only grows, and what belongs to a sealed segment does not
- * change: the same size is the same file. */
+/* Brings one file of the copy up to date. A .log only grows, and the files of a sealed segment do not
+ * change, so equal sizes mean equal contents. */
 static enum pst_status copy_named(struct log_move *move, const char *name, bool sealed)
 {
     int64_t size = moved_file_size(move->old_path, name);
@@ -302,7 +304,7 @@ static struct part *list_parts(struct log *log, unsigned *ret_count)
     return parts;
 }
 
-/* The small files of a sealed segment; those it has not got yet come later. */
+/* Copies the small files of a sealed segment. Files that do not exist yet are copied later. */
 static enum pst_status copy_indexes(struct log_move *move, const struct segment *segment)
 {
     static const char *const endings[] = {".index", ".timeindex", ".txnindex", ".snapshot"};
@@ -338,7 +340,7 @@ static enum pst_status copy_part(struct log_move *move, const struct part *part)
     return status;
 }
 
-/* The log was truncated: files of the copy may hold what is gone. */
+/* Empties the copy after a truncation, because its files may hold truncated records. */
 static enum pst_status begin_copy_again(struct log_move *move)
 {
     DIR *listing = opendir(move->copy_path);
@@ -362,7 +364,7 @@ static enum pst_status begin_copy_again(struct log_move *move)
     return status;
 }
 
-/* Copies what is there now and was not at the last pass. */
+/* Copies what was added since the last pass. */
 static enum pst_status copy_pass(struct log_move *move)
 {
     unsigned cuts = move->log->cuts;
@@ -379,7 +381,7 @@ static enum pst_status copy_pass(struct log_move *move)
     for (unsigned i = 0; i < count; i++) {
         if (status == PST_OK && (move->stopping || log_compaction_stopped(move->log)))
             status = PST_AGAIN;
-        if (status == PST_OK) /* what is left there is for others */
+        if (status == PST_OK) /* do not use up the destination's reserve */
             status = log_dir_is_full(target(move)) ? PST_NOSPACE : copy_part(move, &parts[i]);
         segment_unref(parts[i].segment);
     }
@@ -387,7 +389,7 @@ static enum pst_status copy_pass(struct log_move *move)
     return status;
 }
 
-/* A compaction replaces files under the same names: it and a copy exclude each other. */
+/* Compaction replaces files under the same names, so it must not run during a copy. */
 static bool exclude_compaction(struct log_move *move)
 {
     struct log_manager *manager = move->manager;
@@ -403,8 +405,8 @@ static bool exclude_compaction(struct log_move *move)
     return move->exclusive;
 }
 
-/* The log's start in the checkpoint of the other directory; one that was written for another move has it,
- * too. */
+/* Ensures that the destination's checkpoint has the log start. One written for another move may have it
+ * already. */
 static enum pst_status note_start(struct log_move *move)
 {
     if (move->entry->start_there >= log_offsets(move->log).start)
@@ -425,14 +427,14 @@ enum pst_status log_move_copy(struct log_move *move, void (*copied)(void *arg, u
 
         last = rest;
         status = copy_pass(move);
-        rest = move->copied_bytes - before; /* about as much has come meanwhile, or less */
+        rest = move->copied_bytes - before; /* an estimate of what was appended during this pass */
     }
     move->copied = NULL;
     free(move->buffer);
     move->buffer = NULL;
-    if (status == PST_OK) /* or closing the log would, while requests wait */
+    if (status == PST_OK) /* otherwise log_pause would flush while appends wait */
         status = log_flush(move->log);
-    if (status == PST_OK) /* it survives a crash after the switch */
+    if (status == PST_OK) /* so that the log start survives a crash after the switch */
         status = note_start(move);
     log_manager_release(move->manager, move->entry);
     return status;
@@ -466,7 +468,7 @@ static enum pst_status copy_rest(struct log_move *move, int64_t active_base)
     return status;
 }
 
-/* What retention took away after it was copied. */
+/* Removes the copied files that retention has deleted since. */
 static enum pst_status remove_surplus(struct log_move *move)
 {
     const struct file_ops *files = move->manager->env.files;
@@ -491,8 +493,8 @@ static enum pst_status remove_surplus(struct log_move *move)
     return status == PST_OK ? file_sync_dir(files, move->copy_path) : status;
 }
 
-/* From now on the copy counts, which the metadata was told; both directories hold the same until the next
- * append. */
+/* The commit point: the metadata already names the destination. Both directories hold the same records
+ * until the next append. */
 static enum pst_status take_name(struct log_move *move)
 {
     const struct file_ops *files = move->manager->env.files;
@@ -505,7 +507,7 @@ static enum pst_status take_name(struct log_move *move)
     return PST_OK;
 }
 
-/* The log stays where it was: its copy must not be taken for it. */
+/* The log stays where it was, so the next start must not mistake the copy for it. */
 static void give_name_back(struct log_move *move)
 {
     const struct file_ops *files = move->manager->env.files;
@@ -526,7 +528,7 @@ static struct log_config config_of(struct log *log)
     return config;
 }
 
-/* The log is paused. */
+/* The log must be paused. */
 static enum pst_status open_copy(struct log_move *move, const struct uuid *topic_id, int32_t leader_epoch,
                                  struct log **ret, char **ret_text)
 {
@@ -561,7 +563,8 @@ enum pst_status log_move_finish(struct log_move *move, const struct uuid *topic_
     enum pst_status status;
 
     *ret_text = NULL;
-    pthread_mutex_lock(&manager->checkpoint_lock); /* no checkpoint is written while the log is aside */
+    /* no checkpoint may be written while the entry is hidden */
+    pthread_mutex_lock(&manager->checkpoint_lock);
     entry = log_manager_set_aside(manager, move->log);
     status = log_pause(move->log);
     if (status == PST_OK) {
@@ -581,7 +584,7 @@ enum pst_status log_move_finish(struct log_move *move, const struct uuid *topic_
         log_manager_put_back(manager, entry, move->log, move->from);
     }
     pthread_mutex_unlock(&manager->checkpoint_lock);
-    if (status != PST_OK && status != PST_AGAIN) /* else it was given up */
+    if (status != PST_OK && status != PST_AGAIN) /* PST_AGAIN is not an error */
         LOG_ERROR("log.move.failed", "path=%s to=%s reason=\"%s\"", move->old_path, move->new_path,
                   *ret_text != NULL ? *ret_text : pst_status_text(status));
     return status;
@@ -595,7 +598,7 @@ void log_move_leave(struct log_move *move)
     int64_t start = log_offsets(move->log).start;
     char *aside = log_dir_aside(move->old_path, DELETED_DIR_SUFFIX);
 
-    if (start > log_offsets(move->replacement).start && /* somebody deleted records meanwhile */
+    if (start > log_offsets(move->replacement).start && /* records were deleted during the switch */
         log_raise_start(move->replacement, start, &start) != PST_OK)
         log_manager_report(move->manager, target(move), "records deleted during a move have come back");
     if (log_close(move->log) != PST_OK || aside == NULL || env->files->rename(move->old_path, aside) != 0 ||

@@ -1,9 +1,9 @@
-/* The size of each log at a clean stop of a broker in a cluster, in ".log-sizes-<broker epoch>".  The next
- * start finds a missing or shortened segment by it without reading one.  The epoch in the name keeps a start
- * from trusting the file after another program has used the directory.
+/* Saves the size of each log in ".log-sizes-<broker epoch>" when a broker in a cluster shuts down cleanly.
+ * The next start uses it to detect a missing or shortened segment without reading any. The epoch in the
+ * name keeps a start from trusting the file after another program has used the directory.
  *
- * A start renames the file to epoch -1 and keeps it until the controllers know what is missing, so that the
- * next start finds the same loss if this one is killed. */
+ * A start renames the file to epoch -1 and keeps it until the controllers know what is missing, so that
+ * the next start finds the same loss if this one is killed. */
 #include "broker/log/manager/log_manager_internal.h"
 
 #include <inttypes.h>
@@ -30,7 +30,7 @@ void log_sizes_load(struct manager_dir *dir)
         dir->sizes = NULL;
 }
 
-/* malloc'ed; NULL: the directory had no sizes, or out of memory. */
+/* Returns a malloc'ed path, or NULL if the directory has no sizes or memory is short. */
 static char *sizes_path(const struct manager_dir *dir, int64_t epoch)
 {
     char *path;
