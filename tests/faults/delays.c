@@ -47,7 +47,7 @@ static void sleep_at(enum delay_point point)
     usleep((useconds_t)(ms * 1000));
 }
 
-/* Reads `sign` and a number, and moves *at past them.  False: the text has something else there. */
+/* Reads `sign` and a number, and moves *at past them. Returns false if the text has something else there. */
 static bool take_number(char **at, char sign, uint64_t *ret)
 {
     if (**at != sign || !isdigit((unsigned char)(*at)[1]))

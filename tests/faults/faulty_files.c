@@ -1,12 +1,12 @@
-/* The files of penstockd-faults: posix_files that fail on command.
+/* The file operations of penstockd-faults: posix_files that fail on command.
  *
- * $PENSTOCK_FAULTS names a file of one page, which the test writes to while the daemon runs:
+ * $PENSTOCK_FAULTS names a file of one page, to which the test writes a command while the daemon runs:
  *
  *     OPERATION PATH ERROR [PASS]
  *
- * The call of struct file_ops with that name (* is any) on a file whose path contains PATH (a shell pattern)
- * fails with ERROR (EIO, ENOSPC, ...), after PASS calls that did not; or the daemon kills itself there, when
- * ERROR is KILL; or the call waits for another order, when it is HOLD.  An empty line: everything works. */
+ * The struct file_ops call with that name (* for any), on a file whose path contains the shell pattern
+ * PATH, succeeds PASS times and then fails with ERROR (EIO, ENOSPC, ...). If ERROR is KILL, the daemon
+ * kills itself there. If it is HOLD, the call waits for another command. An empty line clears the fault. */
 #include "common/bug.h"
 #include "common/os/file_ops.h"
 
@@ -54,7 +54,7 @@ static int error_of_name(const char *name)
     return EIO;
 }
 
-/* 0: do it; else the errno to fail with, which is set. */
+/* Returns 0 if the call should proceed. Otherwise sets and returns errno. */
 static int fault(const char *operation, const char *path)
 {
     char line[ORDER_BYTES];

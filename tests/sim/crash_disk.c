@@ -25,7 +25,7 @@
 
 struct inode {
     ino_t number;
-    int fd; /* keeps the number from being used again */
+    int fd; /* keeps the inode number from being reused */
     uint8_t *synced;
     size_t synced_size;
     size_t synced_capacity;
@@ -37,10 +37,10 @@ struct name {
     struct inode *inode;
 };
 
-/* A change of names that no fsync of its directory has made durable. */
+/* A change of names that no fsync of the directory has made durable yet. */
 struct change {
     char *path;
-    char *to; /* renamed; NULL: made, or removed when inode is NULL */
+    char *to; /* the new name of a rename; NULL for a creation, or for an unlink if `inode` is NULL */
     struct inode *inode;
 };
 
@@ -71,7 +71,7 @@ static char *copy_of(const char *text)
     return copy;
 }
 
-/* Below the root, or NULL. */
+/* Returns the path relative to the root, or NULL if it is outside. */
 static const char *inside(const char *path)
 {
     size_t length = strlen(disk.root);
@@ -384,12 +384,12 @@ static size_t choose_size(const struct inode *inode, size_t newest, enum content
         return inode->synced_size;
     if (newest < inode->synced_size || dice_hit(dice, 2))
         return newest;
-    pages = (newest - inode->synced_size) / PAGE; /* the length follows what has been written back */
+    pages = (newest - inode->synced_size) / PAGE; /* the length follows writeback */
     return pages == 0 ? newest
                       : inode->synced_size / PAGE * PAGE + PAGE * (1 + dice_roll(dice, (uint32_t)pages));
 }
 
-/* One page: newest, synced, or the first sectors of one and the rest of the other. */
+/* Chooses one page: the newest, the synced, or the first sectors of one and the rest of the other. */
 static void choose_page(uint8_t *newest, const uint8_t *synced, struct dice *dice)
 {
     size_t torn_at;
@@ -492,9 +492,9 @@ void crash_disk_image(const char *to, enum crash_kind kind, struct dice *dice)
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
-/* What a file holds already is durable, and so is its name. */
+/* Treats an existing file's name and contents as durable. */
 static void adopt_file(const char *path)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -581,7 +581,7 @@ void crash_disk_repeat(unsigned (*simulate)(uint64_t seed, const char *image), l
 
     if (wanted != NULL)
         crashes = (strtol(wanted, NULL, 10) * crashes + CRASHES_USUAL - 1) / CRASHES_USUAL;
-    logger_set_level(LOGGER_ERROR); /* cut tails are what this is about */
+    logger_set_level(LOGGER_ERROR); /* truncated tails are expected here */
     while (crashes > 0) {
         fprintf(stderr, "PENSTOCK_SEED=%llu\n", (unsigned long long)seed);
         crashes -= simulate(seed++, image);

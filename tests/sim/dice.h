@@ -1,4 +1,4 @@
-/* Chance that can be repeated: the same seed throws the same dice. */
+/* Repeatable random numbers: the same seed gives the same sequence. */
 #ifndef PENSTOCK_TESTS_SIM_DICE_H
 #define PENSTOCK_TESTS_SIM_DICE_H
 
@@ -9,7 +9,7 @@ struct dice {
     uint64_t state; /* not 0 */
 };
 
-/* Neighbouring seeds have nothing in common. */
+/* Neighboring seeds give unrelated sequences. */
 static inline struct dice dice_of(uint64_t seed)
 {
     uint64_t mixed = (seed + 1) * 0x9e3779b97f4a7c15u;
@@ -20,7 +20,7 @@ static inline struct dice dice_of(uint64_t seed)
     return (struct dice){mixed == 0 ? 1 : mixed};
 }
 
-/* 0 to sides - 1. */
+/* Returns a number from 0 to sides - 1. */
 static inline uint32_t dice_roll(struct dice *dice, uint32_t sides)
 {
     dice->state ^= dice->state << 13;
@@ -29,7 +29,7 @@ static inline uint32_t dice_roll(struct dice *dice, uint32_t sides)
     return (uint32_t)((dice->state >> 16) % sides);
 }
 
-/* True once in `sides` times. */
+/* Returns true with a probability of 1 / sides. */
 static inline bool dice_hit(struct dice *dice, uint32_t sides)
 {
     return dice_roll(dice, sides) == 0;

@@ -4,7 +4,7 @@
 
 struct workers {
     struct list queue;
-    unsigned backlog; /* with the one that runs */
+    unsigned backlog; /* includes the running job */
 };
 
 enum pst_status workers_new(const char *name, unsigned thread_count, struct workers **ret)

@@ -21,8 +21,9 @@ static int64_t random_delay(void)
     return dice_hit(&world.dice, 10) ? dice_roll(&world.dice, 40000) : dice_roll(&world.dice, 2000);
 }
 
-/* Proposals of a broker keep their order.  Were an earlier copy to come after one was refused, it could be
- * taken when nobody reckons with it: Kafka's leaders rely on that, too. */
+/* A broker's ISR proposals stay in order. If an earlier copy arrived after a later one was rejected, the
+ * controller could accept it when the leader no longer expects that. Kafka's leaders rely on this order
+ * too. */
 static int64_t keep_order(const struct model_message *message, int64_t at_ms)
 {
     int64_t *last_ms = &world.asked_ms[message->from];
@@ -53,7 +54,7 @@ static void send_message(struct model_message *message)
         return;
     message->life = message->to == CONTROLLER ? 0 : world.broker[message->to].life;
     model_put_message(message, random_delay());
-    if (!world.peace && dice_hit(&world.dice, 50)) /* a retry, though the first has come */
+    if (!world.peace && dice_hit(&world.dice, 50)) /* a retry although the first copy arrives */
         model_put_message(message, random_delay());
 }
 
@@ -63,7 +64,7 @@ static struct model_message reply_to(const struct model_message *request, enum m
         .kind = kind, .from = request->to, .to = request->from, .serial = request->serial};
 }
 
-/* ---- a broker: what partitions do around the machine ---- */
+/* ---- a broker: what a partition does around the state machine ---- */
 
 static struct replica_broker find_broker(void *arg, int32_t id)
 {
@@ -88,7 +89,7 @@ static void keep_promises(struct model_broker *broker)
     broker->promise_count = left;
 }
 
-/* The next fetches are looked at. */
+/* Makes the leader examine each follower's next fetch. */
 static void watch_news(struct model_broker *leader)
 {
     for (int i = 0; i < MODEL_BROKERS_MAX; i++)
@@ -122,7 +123,7 @@ void model_broker_produce(struct model_broker *broker)
         move_mark(broker);
 }
 
-/* It has moved away: the log is deleted. */
+/* The replica was reassigned to another broker, so its log is deleted. */
 static void forget_replica(struct model_broker *broker)
 {
     model_log_begin(&broker->log);
@@ -186,7 +187,7 @@ void model_broker_stop(struct model_broker *broker, bool clean)
     model_log_recover(&broker->log, !clean && dice_hit(&world.dice, 2), &world.dice);
 }
 
-/* It dies just as others hear something of it, which comes when it lives again, with less. */
+/* The broker dies just after sending this message, which arrives when it has restarted with fewer records. */
 static void die_meanwhile(struct model_message *message, struct model_broker *broker)
 {
     message->life = message->to == CONTROLLER ? 0 : world.broker[message->to].life;
@@ -196,7 +197,7 @@ static void die_meanwhile(struct model_message *message, struct model_broker *br
 
 /* ---- leader and follower ---- */
 
-/* Whether its session knows this already, and has nothing to look at. */
+/* Whether the fetch session already has this position, so that the leader has nothing to examine. */
 static bool is_quiet(const struct model_broker *leader, const struct follower_fetch *fetch)
 {
     const struct model_watched *watched = &leader->watched[fetch->replica_id];
@@ -254,7 +255,7 @@ static void answer_fetch(struct model_broker *leader, const struct model_message
     }
     reply.answer.high_watermark = leader->replication.high_watermark;
     watch_follower(leader, fetch, &reply);
-    if (reply.answer.error == KAFKA_OFFSET_OUT_OF_RANGE) { /* ListOffsets, asked at once */
+    if (reply.answer.error == KAFKA_OFFSET_OUT_OF_RANGE) { /* the follower sends ListOffsets at once */
         reply.kind = ENDS;
         reply.leader_end = leader->log.end_offset;
         reply.history = model_log_history(&leader->log, leader->log.start_offset);
@@ -276,8 +277,8 @@ static void take_records(struct model_broker *broker, const struct model_message
 {
     const struct follow_answer *answer = &reply->answer;
 
-    /* An empty log can begin anywhere; and what the leader has deleted may differ, since it goes here, too.
-     */
+    /* An empty log can begin anywhere. Records that the leader has deleted may differ, because the
+     * follower deletes them too. */
     if (broker->log.end_offset > 0 && (broker->log.end_offset == broker->log.start_offset ||
                                        broker->log.end_offset == answer->log_start_offset))
         broker->log.at[broker->log.end_offset - 1].history = reply->history;
@@ -406,7 +407,7 @@ static void take_isr(struct model_broker *broker, const struct model_message *re
     watch_news(broker);
 }
 
-/* ---- lives ---- */
+/* ---- incarnations ---- */
 
 void model_broker_begin(struct model_broker *broker, int32_t id)
 {
@@ -430,7 +431,7 @@ static void start_broker(struct model_broker *broker)
     int64_t mark = broker->checkpointed_mark;
 
     if (!world.controller.now.brokers[broker->id].fenced)
-        return; /* the session of the life before has to end */
+        return; /* the previous incarnation's session has to expire first */
     model_register(&world.controller, broker->id, broker->marker_epoch == broker->epoch);
     broker->registered_version = world.controller.version_count - 1;
     broker->epoch = world.controller.now.brokers[broker->id].epoch;
@@ -478,8 +479,9 @@ static void hear_news(struct model_broker *broker)
     if (latest > version)
         version += 1 + (int)dice_roll(&world.dice, (uint32_t)(latest - version));
     if (version < broker->registered_version)
-        version = broker->registered_version; /* nothing is served before */
-    if (version != broker->version || !broker->started || dice_hit(&world.dice, 10)) /* or the same again */
+        version = broker->registered_version; /* the broker serves nothing before its registration */
+    /* sometimes the same version again */
+    if (version != broker->version || !broker->started || dice_hit(&world.dice, 10))
         apply_metadata(broker, version);
     broker->started = true;
 }

@@ -49,12 +49,12 @@ static bool same_ids(const struct model_ids *a, const struct model_ids *b)
 
 /* ---- a change of the partition (PartitionChangeBuilder) ---- */
 
-/* What is wanted of it. */
+/* The requested change. */
 struct model_change {
     struct model_ids isr;
-    int32_t removed; /* cannot lead from here on */
-    int32_t unclean; /* has stopped uncleanly: neither */
-    int32_t added;   /* can lead, though it is still fenced */
+    int32_t removed; /* can no longer be the leader */
+    int32_t unclean; /* shut down uncleanly, so it cannot be the leader either */
+    int32_t added;   /* can be the leader although it is still fenced */
     bool preferred;
     int8_t recovery_state;
 };
@@ -115,9 +115,9 @@ static void find_eligible(const struct model_controller *controller, const struc
     }
     for (int32_t i = 0; i < before->isr.count; i++)
         add_id(&wanted->elr, before->isr.at[i]);
-    /* Kafka keeps those whose replica has been moved away, too.  Then a partition can stay without a leader
-     * for ever, or, when such a replica comes back, empty, be led by it.  Nor does it ask whether the last
-     * known leader is a replica. */
+    /* Kafka also keeps eligible replicas that were reassigned away. A partition can then stay without a
+     * leader forever, or elect such a replica when it returns empty. Kafka does not check that the last
+     * known leader is a replica either. */
     away = difference(&wanted->elr, &wanted->replicas);
     wanted->elr = difference(&wanted->elr, &away);
     wanted->elr = difference(&wanted->elr, &wanted->isr);
@@ -250,7 +250,7 @@ void model_register(struct model_controller *controller, int32_t id, bool clean)
         change_partition(controller, &change);
     }
     controller->now.brokers[id] = (struct model_registration){
-        .epoch = MODEL_BROKERS_MAX + controller->version_count, /* rises as offsets do */
+        .epoch = MODEL_BROKERS_MAX + controller->version_count, /* rises like a metadata offset */
         .fenced = true,
     };
     publish(controller);
@@ -304,7 +304,7 @@ void model_reassign(struct model_controller *controller, const struct model_ids 
     for (int32_t i = 0; i < partition->removing.count; i++)
         add_id(&all, partition->removing.at[i]);
     partition->replicas = all;
-    partition->partition_epoch++; /* with what follows, one record */
+    partition->partition_epoch++; /* one record together with the change below */
     change_partition(controller, &change);
     publish(controller);
 }

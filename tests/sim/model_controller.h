@@ -1,8 +1,8 @@
-/* Kafka's controller as far as the replicas of one partition notice it: registrations, fencing, elections,
- * eligible leader replicas, reassignment, answers to AlterPartition.  It answers as Apache Kafka 4.3.1 does
- * with metadata.version 30 and eligible.leader.replicas.version 1.
+/* Models Kafka's controller as the replicas of one partition see it: registration, fencing, elections,
+ * eligible leader replicas, reassignment and AlterPartition. It responds as Apache Kafka 4.3.1 does with
+ * metadata.version 30 and eligible.leader.replicas.version 1.
  *
- * Each change makes a version; brokers learn of it when the simulation lets them. */
+ * Each change creates a metadata version, which the simulation delivers to the brokers later. */
 #ifndef PENSTOCK_TESTS_SIM_MODEL_CONTROLLER_H
 #define PENSTOCK_TESTS_SIM_MODEL_CONTROLLER_H
 
@@ -11,7 +11,7 @@
 #define MODEL_BROKERS_MAX  5
 #define MODEL_VERSIONS_MAX 4096
 
-/* Brokers, in an order that counts. */
+/* An ordered list of broker ids. */
 struct model_ids {
     int32_t at[MODEL_BROKERS_MAX];
     int32_t count;
@@ -30,7 +30,7 @@ struct model_registration {
     int64_t epoch; /* -1: never registered */
     bool fenced;
     bool leaving;
-    bool lost_directory; /* with the partition in it */
+    bool lost_directory; /* the directory that holds the partition */
 };
 
 struct model_version {
@@ -40,28 +40,28 @@ struct model_version {
 
 struct model_controller {
     struct model_version now;
-    struct model_version versions[MODEL_VERSIONS_MAX]; /* [0]: the partition has just been made */
+    struct model_version versions[MODEL_VERSIONS_MAX]; /* [0]: the partition was just created */
     int version_count;
     int32_t min_in_sync;
-    bool begins_anew[MODEL_VERSIONS_MAX]; /* by leader epoch: it began with an unclean election */
-    int32_t
-        unclean_epoch; /* began with the last unclean election: what was safe before may be lost; -1: none */
+    bool begins_anew[MODEL_VERSIONS_MAX]; /* by leader epoch: whether it began with an unclean election */
+    /* the epoch of the last unclean election, which may have lost committed records; -1: none */
+    int32_t unclean_epoch;
     bool elects_uncleanly; /* unclean.leader.election.enable */
 };
 
 /* All brokers are registered and unfenced; the first `replicas` of them have the partition. */
 void model_begin(struct model_controller *controller, int brokers, int replicas, int32_t min_in_sync);
-/* A new life of a fenced broker, which stays fenced.  clean: the marker of the last stop names its last
- * epoch. */
+/* Registers a new incarnation of a fenced broker, which stays fenced. `clean`: its clean-shutdown marker
+ * has its last broker epoch. */
 void model_register(struct model_controller *controller, int32_t id, bool clean);
 void model_fence(struct model_controller *controller, int32_t id);
 void model_unfence(struct model_controller *controller, int32_t id);
 void model_leave(struct model_controller *controller, int32_t id); /* a controlled shutdown begins */
 void model_lose_directory(struct model_controller *controller, int32_t id);
-/* Nothing while another one is under way. */
+/* Does nothing while another reassignment is in progress. */
 void model_reassign(struct model_controller *controller, const struct model_ids *replicas);
 void model_elect_preferred(struct model_controller *controller);
-/* Returns the error of the partition, or of the request (STALE_BROKER_EPOCH); ret is filled without one. */
+/* Returns the error of the partition or of the request (STALE_BROKER_EPOCH). Fills *ret on success. */
 int16_t model_alter_partition(struct model_controller *controller, int32_t id, int64_t broker_epoch,
                               const struct isr_proposal *proposal, struct model_partition *ret);
 

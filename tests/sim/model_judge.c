@@ -56,7 +56,7 @@ void judge_begins_anew(void)
     memset(world.published, 0, sizeof world.published);
 }
 
-/* There was an unclean election since its mark was set. */
+/* Whether there was an unclean election since the broker's high watermark was set. */
 static bool may_have_lost(const struct model_broker *broker)
 {
     for (int32_t epoch = broker->mark_epoch + 1; epoch <= broker->replication.leader_epoch; epoch++)
@@ -65,8 +65,8 @@ static bool may_have_lost(const struct model_broker *broker)
     return false;
 }
 
-/* Whoever may be elected has all that anybody was shown.  Those that are dead will be judged by their marker.
- */
+/* Every electable replica has all records that consumers could see. A broker that is down is checked
+ * later, by its clean-shutdown marker. */
 static void judge_eligible(const struct model_ids *ids)
 {
     for (int32_t i = 0; i < ids->count; i++) {
@@ -76,10 +76,10 @@ static void judge_eligible(const struct model_ids *ids)
         if (!broker->up || world.controller.unclean_epoch > world.published_since)
             continue;
         if (broker->log.end_offset < world.published_end)
-            judge_fails("who may be elected lacks records below the high watermark", broker);
+            judge_fails("an electable replica lacks records below the high watermark", broker);
         if (history != 0 && world.published[world.published_end] != 0 &&
             history != world.published[world.published_end])
-            judge_fails("who may be elected has other records below the high watermark", broker);
+            judge_fails("an electable replica has different records below the high watermark", broker);
     }
 }
 
@@ -89,7 +89,7 @@ void judge_candidates(void)
     judge_eligible(&world.controller.now.partition.elr);
 }
 
-/* Below the marks all logs are one. */
+/* All logs are identical below their high watermarks. */
 void judge_mark(struct model_broker *broker)
 {
     const struct replication *replication = &broker->replication;
@@ -99,7 +99,7 @@ void judge_mark(struct model_broker *broker)
     if (mark == broker->seen_mark)
         return;
     if (mark > broker->log.end_offset)
-        judge_fails("the high watermark is behind the end", broker);
+        judge_fails("the high watermark exceeds the log end", broker);
     if (mark < broker->seen_mark && !may_have_lost(broker))
         judge_fails("the high watermark goes back", broker);
     if (mark > broker->seen_mark)
@@ -124,7 +124,7 @@ void judge_acknowledged(const struct model_broker *broker, const struct model_pr
 {
     world.acknowledged++;
     if (broker->replication.leader_epoch < world.published_since)
-        return; /* a leader of before the unclean election, which does not know it yet */
+        return; /* a leader from before the unclean election that has not learned of it yet */
     if (model_log_history(&broker->log, promise->end_offset) != promise->history)
         judge_fails("another record was acknowledged", broker);
     if (promise->end_offset > world.published_end)

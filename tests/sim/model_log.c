@@ -108,7 +108,7 @@ void model_log_recover(struct model_log *log, bool power_lost, struct dice *dice
     int64_t unsynced = log->end_offset - log->synced_offset;
 
     if (power_lost)
-        log->end_offset -= dice_roll(dice, (uint32_t)unsynced + 1); /* the start was synced */
+        log->end_offset -= dice_roll(dice, (uint32_t)unsynced + 1); /* the log start is durable */
     model_log_truncate(log, log->end_offset);
     log->synced_offset = log->end_offset;
 }

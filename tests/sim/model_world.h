@@ -1,7 +1,7 @@
-/* Several brokers that replicate one partition, in a world where time, network and disks are models.
+/* Several brokers that replicate one partition, with simulated time, network and disks.
  *
- * model_broker.c does with messages and metadata what the broker's partitions and fetchers do; model_judge.c
- * says what must never happen.  One world, one thread. */
+ * model_broker.c handles messages and metadata as the broker's partitions and fetchers do. model_judge.c
+ * checks the invariants. There is one world and one thread. */
 #ifndef PENSTOCK_TESTS_SIM_MODEL_WORLD_H
 #define PENSTOCK_TESTS_SIM_MODEL_WORLD_H
 
@@ -12,7 +12,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define REQUEST_MS      3000 /* then it is sent again, on another connection */
+#define REQUEST_MS      3000 /* then the request is resent on another connection */
 #define MESSAGES_MAX    256
 #define PROMISES_MAX    512
 #define RECORDS_AT_ONCE 16
@@ -26,16 +26,16 @@ struct model_promise {
     uint64_t history;
 };
 
-/* Of a broker to another node, one at a time. */
+/* A broker's connection to another node, with one request at a time. */
 struct model_line {
-    uint32_t serial; /* of the last request: other answers are late */
-    int64_t sent_ms; /* -1: none is under way */
+    uint32_t serial; /* of the last request; other responses are stale */
+    int64_t sent_ms; /* -1: no request is in flight */
     int64_t wait_until_ms;
 };
 
-/* What a leader's fetch session has of a follower (broker/partition/change_set.h). */
+/* A follower's entry in the leader's fetch session (broker/partition/change_set.h). */
 struct model_watched {
-    bool quiet; /* nothing has happened since it said this: the leader does not look at it */
+    bool quiet; /* nothing has changed since this fetch, so the leader skips it */
     struct follower_fetch said;
     int64_t told_start;
 };
@@ -43,23 +43,23 @@ struct model_watched {
 struct model_broker {
     int32_t id;
     bool up;      /* the process runs */
-    bool started; /* it has seen its registration */
+    bool started; /* the broker has seen its own registration */
     bool leaving;
-    bool failed;       /* its disk */
+    bool failed;       /* its disk has failed */
     uint32_t life;     /* counts starts */
-    int64_t paused_ms; /* until then nothing happens in it */
+    int64_t paused_ms; /* the broker does nothing until then */
     int64_t starts_ms;
     int64_t tick_ms;
     int64_t epoch;        /* of the broker, -1: not registered */
-    int64_t marker_epoch; /* what the marker of a clean stop says, -1: there is none */
-    int version;          /* of the metadata it knows */
+    int64_t marker_epoch; /* in the clean-shutdown marker; -1: no marker */
+    int version;          /* of its metadata */
     int registered_version;
     struct model_log log;
     struct replication replication;
     struct replication_env env;
     int64_t checkpointed_mark;
-    int64_t seen_mark;  /* by the judge */
-    int32_t mark_epoch; /* under which it was set */
+    int64_t seen_mark;  /* the high watermark at the last invariant check */
+    int32_t mark_epoch; /* the leader epoch in which that was set */
     struct model_line fetching;
     struct model_line altering;
     struct model_promise promises[PROMISES_MAX];
@@ -73,12 +73,12 @@ struct model_message {
     enum model_message_kind kind;
     int32_t from;
     int32_t to;
-    uint32_t life; /* of the receiver: a connection dies with either end */
+    uint32_t life; /* of the receiver; a restart breaks the connection */
     uint32_t serial;
     struct follower_fetch fetch;
     struct follow_answer answer;
     int64_t leader_end; /* ENDS */
-    uint64_t history;   /* of the leader up to the offset that was asked for */
+    uint64_t history;   /* of the leader, up to the fetch offset */
     struct model_record records[RECORDS_AT_ONCE];
     int record_count;
     int64_t broker_epoch;
@@ -99,21 +99,21 @@ extern struct world {
     uint32_t order;
     uint32_t next_value;
     struct model_controller controller;
-    int64_t heard_ms[MODEL_BROKERS_MAX]; /* the last heartbeat */
-    int64_t asked_ms[MODEL_BROKERS_MAX]; /* when the last proposal arrives */
-    int64_t cut_ms[NODES][NODES];        /* until then nothing gets through */
+    int64_t heard_ms[MODEL_BROKERS_MAX]; /* time of the last heartbeat */
+    int64_t asked_ms[MODEL_BROKERS_MAX]; /* arrival time of the last proposal */
+    int64_t cut_ms[NODES][NODES];        /* the link is down until then */
     struct model_broker broker[MODEL_BROKERS_MAX];
     struct model_message messages[MESSAGES_MAX];
     struct delivery {
         int64_t at_ms; /* FREE: no message */
         uint32_t order;
     } deliveries[MESSAGES_MAX];
-    int64_t next_ms; /* no delivery is due before */
-    /* What some replica has shown to consumers. */
-    uint64_t published[MODEL_RECORDS_MAX + 1]; /* the history up to each offset; 0: nobody has told */
+    int64_t next_ms; /* no delivery is due earlier */
+    /* The records that any replica has exposed to consumers. */
+    uint64_t published[MODEL_RECORDS_MAX + 1]; /* the history up to each offset; 0: unknown */
     int64_t published_end;
     int64_t acknowledged_end;
-    int32_t published_since; /* leader epoch: an unclean election makes a new beginning */
+    int32_t published_since; /* leader epoch of the last unclean election, which resets these */
     unsigned acknowledged;
     bool verbose;
 } world;
@@ -130,19 +130,19 @@ extern struct world {
 /* ---- brokers ---- */
 
 void model_broker_begin(struct model_broker *broker, int32_t id); /* with an empty log, and registered */
-void model_broker_tick(struct model_broker *broker);              /* when tick_ms has come */
-void model_broker_produce(struct model_broker *broker);           /* a client that takes it for the leader */
+void model_broker_tick(struct model_broker *broker);              /* call at tick_ms */
+void model_broker_produce(struct model_broker *broker);           /* a client produces to this broker */
 void model_broker_stop(struct model_broker *broker, bool clean);
-/* Takes a message that has come: in the controller, or in a broker that is not paused. */
+/* Delivers a message to the controller or to a broker that is not paused. */
 void model_deliver(const struct model_message *message);
 
-/* ---- the judge: ends the test, and prints the seed ---- */
+/* ---- invariants: a violation prints the seed and ends the test ---- */
 
 void judge_fails(const char *what, const struct model_broker *broker);
-/* To be called when metadata is heard: an unclean election makes a new beginning. */
+/* Call this when a broker applies metadata. An unclean election resets what counts as published. */
 void judge_begins_anew(void);
-void judge_candidates(void);                  /* whoever may be elected has all that anybody was shown */
-void judge_mark(struct model_broker *broker); /* it has moved */
+void judge_candidates(void);                  /* every electable replica has all published records */
+void judge_mark(struct model_broker *broker); /* call when the high watermark has moved */
 void judge_acknowledged(const struct model_broker *broker, const struct model_promise *promise);
 
 #endif

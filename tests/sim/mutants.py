@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Plants mistakes in the broker, one at a time: a simulation has to find each.
+"""Injects bugs into the broker, one at a time, and checks that a simulation finds each.
 
-By hand, after `make unit-bins`, whenever the rules of replication, the way batches reach the disk, or a simulation change."""
+Run it after `make unit-bins` whenever the replication rules, the write path or a simulation change."""
 import argparse
 import pathlib
 import re
@@ -13,36 +13,36 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 CRASHES = 10000
 LIBRARIES = "-lcmocka -ljansson -lssl -lcrypto -lz -llz4 -lzstd -lsnappy -lpcre2-8 -levent_core -levent_extra -levent_openssl".split()
 
-# what is wrong: how it is written, and how it is written wrongly
+# description: (original code, mutated code)
 REPLICATION_MISTAKES = {
-    "a shrinking set counts before the controller has taken it": (
+    "an ISR shrink counts before the controller has accepted it": (
         "follower->proposed = members[i];", "follower->proposed = members[i]; follower->in_sync &= members[i];"),
-    "an expansion does not count before the controller has taken it": (
+    "an ISR expansion is ignored until the controller has accepted it": (
         "return follower->in_sync || follower->proposed ||", "return follower->in_sync ||"),
-    "the mark moves below min.insync.replicas": (
+    "the high watermark moves below min.insync.replicas": (
         "replication->role != REPLICA_LEADS || replication_lacks_replicas(replication)", "replication->role != REPLICA_LEADS"),
-    "who lacks the beginning of the epoch may join": ("follower->end_offset >= replication->epoch_start &&", ""),
-    "who is behind the mark may join": ("!follower->in_sync && follower->end_offset >= replication->high_watermark &&", "!follower->in_sync &&"),
-    "a later life joins with what an earlier one had": (
+    "a follower below the epoch start may join the ISR": ("follower->end_offset >= replication->epoch_start &&", ""),
+    "a follower below the high watermark may join the ISR": ("!follower->in_sync && follower->end_offset >= replication->high_watermark &&", "!follower->in_sync &&"),
+    "a new incarnation joins the ISR with the previous one's offset": (
         "follower->proposed_epoch = follower->broker_epoch;", "follower->proposed_epoch = -1;"),
     "old metadata takes back a proposal": (
         "begins || assigned->partition_epoch > replication->partition_epoch", "true"),
-    "a follower cuts at the leader's end alone": ("return ours->epoch >= 0 && ours->end_offset < cut ? ours->end_offset : cut;", "return cut;"),
-    "a follower cuts at its own end alone": (
+    "a follower truncates by the leader's epoch end only": ("return ours->epoch >= 0 && ours->end_offset < cut ? ours->end_offset : cut;", "return cut;"),
+    "a follower truncates by its own end only": (
         "cut = leaders->end_offset < end_offset ? leaders->end_offset : end_offset", "cut = end_offset"),
-    "a follower's mark is behind its end": (
+    "a follower's high watermark exceeds its log end": (
         "high_watermark < end_offset ? high_watermark : end_offset", "high_watermark"),
-    "a refusal for an old epoch counts as not taken": (
+    "a rejection for an old epoch counts as not applied": (
         "case KAFKA_NEW_LEADER_ELECTED: replication->isr_state = ISR_IN_DOUBT;",
         "case KAFKA_NEW_LEADER_ELECTED: for (int32_t i = 0; i < replication->follower_count; i++) replication->followers[i].proposed = false;"
         "replication->isr_state = ISR_COMMITTED;"),
     "a fetch under another leader epoch counts": ("if (error != KAFKA_NONE)\n        return error;\n    if (follower == NULL)", "if (follower == NULL)"),
-    "answers for another end are taken": ("||\n        answer->offset != end_offset)", ")"),
+    "responses for another fetch offset are accepted": ("||\n        answer->offset != end_offset)", ")"),
     "a longer log of the same epoch does not diverge": ("|| log->last.end_offset < fetch->offset", ""),
-    "an answer to an earlier proposal is taken": ("||\n        proposal->change != replication->isr_change)", ")"),
-    "laggards are never dropped": ("if (lag)", "if (false)"),
+    "a response to an earlier proposal is accepted": ("||\n        proposal->change != replication->isr_change)", ")"),
+    "lagging followers never leave the ISR": ("if (lag)", "if (false)"),
 }
-# what is wrong: the simulation, the source file, how it is written, and how it is written wrongly
+# description: (simulation, source file, original code, mutated code)
 MISTAKES = {
     **{mistake: ("test_replication", "broker/partition/isr.c", *change) for mistake, change in REPLICATION_MISTAKES.items()},
     "a flush skips a leader's mapped segment": (
@@ -55,17 +55,17 @@ MISTAKES = {
     "preallocation for writes zeroes the last page of a segment": (
         "test_crash_log", "broker/log/window.c", "if (window->kind == WINDOW_ALLOCATED) {",
         "if (window->kind == WINDOW_ALLOCATED) { fallocate(window->segment->fd, 3, tail - tail % 4096, 4096);"),
-    "a quiet segment is cut at a page boundary": (
+    "a quiet segment is trimmed at a page boundary": (
         "test_crash_log", "broker/log/window.c", "segment_trim_unsynced(segment, size_bytes)", "segment_trim_unsynced(segment, size_bytes & ~4095)"),
 }
 
 
 def replace(path: pathlib.Path, old: str, new: str) -> str:
-    """clang-format decides where lines break."""
+    """Ignores differences in whitespace, because clang-format decides where lines break."""
     pattern = r"\s+".join(re.escape(word) for word in old.split())
     changed, count = re.subn(pattern, lambda _: new, path.read_text(encoding="utf-8"))
     if count != 1:
-        sys.exit("%s is there %d times: %s" % (path.name, count, old))
+        sys.exit("%s has %d matches instead of one for: %s" % (path.name, count, old))
     return changed
 
 

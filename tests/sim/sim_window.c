@@ -21,7 +21,7 @@ enum state { STATE_MAPPED, STATE_ALLOCATED, STATE_CLOSING, STATE_COUNT };
 static const char *const state_names[STATE_COUNT] = {
     [STATE_MAPPED] = "unsynced batches in a mapping",
     [STATE_ALLOCATED] = "a preallocated segment that is not mapped",
-    [STATE_CLOSING] = "a segment being cut to its last batch",
+    [STATE_CLOSING] = "a segment being trimmed to its last batch",
 };
 static bool workers_keep_up;
 static unsigned crashes, crashes_in[STATE_COUNT];
@@ -45,7 +45,7 @@ void sim_window_step(struct log_fixture *fixture, struct dice *dice)
 {
     uint32_t roll = dice_roll(dice, fixture->env.map_landing ? 3 : 6);
 
-    if (roll >= 2) { /* appending that much would make every crash slow */
+    if (roll >= 2) { /* fake the rate: really appending that much would make every crash slow */
         fixture->log->rate.second_bytes += 4 * HUGE_PAGE_BYTES;
         return;
     }

@@ -1,4 +1,4 @@
-"""Which batches are appended through a mapping under each penstock.log.append.mode, and what the metrics and penstock du say of it."""
+"""Which batches each penstock.log.append.mode appends through a mapping, and what the metrics and penstock du report."""
 import json
 from append_methods import appended_bytes, can_map, metrics
 from http_api import HttpBroker
@@ -36,7 +36,7 @@ def mapped_by_du(broker):
     return {row["topic"]: row["mapped"] for row in map(json.loads, out.stdout.splitlines())}
 
 
-def a_slow_partition_is_mapped_by_default_and_cut_when_it_goes_quiet():
+def a_slow_partition_is_mapped_by_default_and_trimmed_when_it_goes_quiet():
     broker, client = start("default")
 
     def is_shown_as_mapped():
@@ -87,7 +87,7 @@ def the_sendfile_counter_counts_what_consumers_get():
     broker.stop()
 
 
-MAPPED_TESTS = (a_slow_partition_is_mapped_by_default_and_cut_when_it_goes_quiet, mode_mmap_maps_large_batches_and_overrides_the_older_switch)
+MAPPED_TESTS = (a_slow_partition_is_mapped_by_default_and_trimmed_when_it_goes_quiet, mode_mmap_maps_large_batches_and_overrides_the_older_switch)
 if not MAPS:
     print("the broker maps nothing on the file system of", TMP)
 run(these_are_written, the_sendfile_counter_counts_what_consumers_get, *(MAPPED_TESTS if MAPS else ()))

@@ -1,4 +1,4 @@
-"""A compacted topic of a running daemon shrinks to the newest record of every key, and stays so after a kill."""
+"""A compacted topic shrinks to the newest record of every key, and stays compacted after a kill."""
 import time
 
 from penstock import Broker, batch, parse_batches, wait_for
@@ -11,7 +11,7 @@ assert client.create_topic("table", configs=[("cleanup.policy", "compact"), ("se
 
 
 def records():
-    """Offset, key and value of everything, as a consumer gets it that follows the offsets."""
+    """Returns the offset, key and value of every record, read as a consumer does."""
     out, offset = [], 0
     while True:
         error, high_watermark, data = client.fetch("table", offset, max_bytes=4 << 20)
@@ -25,13 +25,13 @@ def records():
 
 newest = {}
 now = int(time.time() * 1000) - 3600 * 1000
-for turn in range(20):  # every turn lies a segment.ms later: a segment of its own
+for turn in range(20):  # each turn is one segment.ms later, so it gets its own segment
     values = [b"%d of turn %d" % (i, turn) for i in range(len(KEYS))]
     error, offset = client.produce("table", batch(values, now + turn * 2000, keys=KEYS))
     assert error == 0
     newest.update({key: (offset + i, value) for i, (key, value) in enumerate(zip(KEYS, values))})
 
-# the last turn is in the active segment, the one before in what was compacted
+# the last turn is in the active segment, the one before it in the compacted part
 wait_for(lambda: len(records()) == 2 * len(KEYS), "compaction", 60)
 for restart in (broker.stop, broker.kill):
     seen = {key: (offset, value) for offset, key, value in records()}

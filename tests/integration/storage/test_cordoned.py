@@ -1,4 +1,4 @@
-"""cordoned.log.dirs: directories that get no new partitions, from the file or altered while the broker runs."""
+"""cordoned.log.dirs: directories that get no new partitions, set in the file or altered while the broker runs."""
 import json, subprocess
 from messages import ask
 from penstock import *
@@ -23,14 +23,14 @@ def place(topic):
 
 
 def alter(value, operation=0, resource="1"):
-    answer = ask(client, "IncrementalAlterConfigs", 1, {"resources": [{"resourceType": 4, "resourceName": resource, "configs": [
+    response = ask(client, "IncrementalAlterConfigs", 1, {"resources": [{"resourceType": 4, "resourceName": resource, "configs": [
         {"name": "cordoned.log.dirs", "value": value, "configOperation": operation}]}]})["responses"][0]
-    return answer["errorCode"], answer["errorMessage"]
+    return response["errorCode"], response["errorMessage"]
 
 
 def move(topic, to):
-    answer = ask(client, "AlterReplicaLogDirs", 2, {"dirs": [{"path": DIRS[to], "topics": [{"name": topic, "partitions": [0]}]}]})
-    return answer["results"][0]["partitions"][0]["errorCode"]
+    response = ask(client, "AlterReplicaLogDirs", 2, {"dirs": [{"path": DIRS[to], "topics": [{"name": topic, "partitions": [0]}]}]})
+    return response["results"][0]["partitions"][0]["errorCode"]
 
 
 def the_file_says_which():
@@ -46,7 +46,7 @@ def it_is_altered_while_the_broker_runs():
     assert cordoned() == DIRS[1:]
     assert client.create_topic("second", 3)[0] == 0
     assert place("second") == {0}
-    assert client.produce("first", batch([b"x"]))[0] == 0  # what is there is served
+    assert client.produce("first", batch([b"x"]))[0] == 0  # existing partitions are still served
     assert move("first", 0) == 0
     wait_for(lambda: place("first") == {0, 1}, "the move")
     broker.restart()

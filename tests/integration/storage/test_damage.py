@@ -1,17 +1,17 @@
-"""Files that were damaged or lost while the daemon was down: what can be rebuilt is, the rest is named, and nobody gets
-wrong records in silence."""
+"""Files that were damaged or lost while the daemon was down. The broker rebuilds what it can, reports the rest,
+and never silently serves wrong records."""
 import glob
 from penstock import *
 
 CORRUPT_MESSAGE = 2
 SEGMENTS = [("segment.bytes", "1048576"), ("index.interval.bytes", "4096")]
-VALUES = [b"%04d" % i * 10000 for i in range(60)]  # 26 to a segment
+VALUES = [b"%04d" % i * 10000 for i in range(60)]  # 26 per segment
 NOW = int(time.time() * 1000)
 BATCHES = [batch([value], NOW + i) for i, value in enumerate(VALUES)]
 
 
 def filled(name):
-    """A stopped broker with three segments; returns it with the partition's folder."""
+    """Returns a stopped broker with three segments, and the partition's directory."""
     broker = Broker(name).start()
     client = broker.client()
     assert client.create_topic("t", configs=SEGMENTS)[0] == 0
@@ -24,7 +24,7 @@ def filled(name):
 
 
 def positions(path):
-    """Where each batch of a segment begins, by its offset."""
+    """Returns the position of each batch in a segment, by offset."""
     found, at = {}, 0
     with open(path, "rb") as f:
         data = f.read()
@@ -76,7 +76,7 @@ def a_damaged_header_is_reported_with_file_and_position():
 
 
 def what_can_be_rebuilt_is():
-    """Indexes, snapshots and leader epochs, lost or full of nonsense, after a clean stop and after a kill."""
+    """Indexes, snapshots and leader epochs, missing or full of garbage, after a clean shutdown and after a kill."""
     broker, folder = filled("rebuilt")
     producer = None
     for clean in (True, False):
@@ -90,7 +90,7 @@ def what_can_be_rebuilt_is():
             assert client.read_all("t", check_crc=False)[:len(VALUES)] == VALUES
             for i in (0, 24, 25, 26, 59):
                 assert client.list_offset("t", NOW + i) == (0, NOW + i, i)
-            if producer:  # a retry is known for what it is
+            if producer:  # a retry is recognized as a duplicate
                 assert client.produce("t", producer[0]) == (0, producer[1])
             data = batch([b"v"], NOW + 100, client.init_producer_id() + (0,))
             error, offset = client.produce("t", data)

@@ -1,39 +1,39 @@
-"""Directories that the first release has written open whole, stopped and killed, and everything asked has the same answer."""
+"""Data directories that the first release left after a shutdown or a kill open completely, and give the same responses."""
 from format_1 import *
 
 
-def same_answers(state, broker, more):
-    """`more` records were added to the topics with the codecs since."""
+def same_responses(state, broker, more):
+    """`more` records have since been added to the per-codec topics."""
     client = ConsumerClient(broker.port)
-    end = 5 + 20 + 1  # the open transaction's time is long up: it is aborted, which adds a marker
+    end = 5 + 20 + 1  # the open transaction timed out long ago, so it is aborted, which adds a marker
     wait_for(lambda: client.list_offset(OPEN, -1)[2] == end, "the end of the open transaction", 60)
-    told, before = answers(broker.port), expected(state)
+    actual, before = answers(broker.port), expected(state)
     before["offsets " + OPEN] = [[0, end]]
-    assert told.keys() == before.keys(), told.keys() ^ before.keys()
-    for question, answer in before.items():
-        now = told[question]
-        if more and "codec-" in question and "settings" not in question:
+    assert actual.keys() == before.keys(), actual.keys() ^ before.keys()
+    for request_name, response in before.items():
+        now = actual[request_name]
+        if more and "codec-" in request_name and "settings" not in request_name:
             for part in range(2):
                 of = lambda found: [r for r in found if r[0] == part]
-                if "offsets" in question:
-                    assert now[part] == [answer[part][0], answer[part][1] + more], question
+                if "offsets" in request_name:
+                    assert now[part] == [response[part][0], response[part][1] + more], request_name
                 else:
-                    assert of(now)[:len(of(answer))] == of(answer) and len(of(now)) == len(of(answer)) + more, question
+                    assert of(now)[:len(of(response))] == of(response) and len(of(now)) == len(of(response)) + more, request_name
         else:
-            assert now == answer, "%s, %s: %s, once %s" % (state, question, str(now)[:500], str(answer)[:500])
+            assert now == response, "%s, %s: %s, once %s" % (state, request_name, str(now)[:500], str(response)[:500])
 
 
 for state in STATES:
     broker = data_broker(state, unpack(state, os.path.join(TMP, state)))
     broker.start()
     assert "log.damaged" not in broker.text() and "distrust" not in broker.text(), broker.text()
-    same_answers(state, broker, 0)
+    same_responses(state, broker, 0)
     for turn, end in enumerate((broker.stop, broker.kill), 1):
         for codec in CODECS:
             for part in range(2):
                 assert broker.client().produce("codec-" + codec, batch([b"turn %d" % turn]), part)[0] == 0
         end()
         broker.start()
-        same_answers(state, broker, turn)
+        same_responses(state, broker, turn)
     broker.stop()
     print("ok", state)

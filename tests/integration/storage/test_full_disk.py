@@ -1,4 +1,4 @@
-"""A full disk: producers are told, readers are served, and everything goes on when there is room again.
+"""A full disk: producers get an error, consumers are served, and appends resume when there is room again.
 
 On a small tmpfs, and on ext4 and XFS where loop devices may be used.  Needs root."""
 import shutil, subprocess, sys
@@ -16,7 +16,7 @@ except Unavailable as why:
 
 
 def produce_until_refused(client, topic, sent, size=50000):
-    """What is acknowledged is in `sent` afterwards; returns the answer that was none."""
+    """Adds the acknowledged batches to `sent`, and returns the first error."""
     while True:
         value = os.urandom(8) * (size // 8)
         r = client.call(0, 8, client.produce_body(topic, batch([value])))
@@ -31,7 +31,7 @@ def produce_until_refused(client, topic, sent, size=50000):
 
 
 def produce_when_there_is_room(client, topic, value, sent):
-    """The broker looks for free space about once a second."""
+    """The broker checks the free space about once a second."""
     def accepted():
         error, offset = client.produce(topic, batch([value]))
         assert error == STORAGE_ERROR or (error, offset) == (0, len(sent)), (error, offset)
@@ -42,7 +42,7 @@ def produce_when_there_is_room(client, topic, value, sent):
 
 
 def create_until_refused(disk, client, name):
-    """A segment that is sealed gives back what was allocated ahead: the disk may have room once more."""
+    """Sealing a segment frees its preallocated blocks, so the disk may have room again."""
     for i in range(100):
         disk.fill()
         error, text = client.create_topic("%s-%d" % (name, i))
@@ -56,15 +56,15 @@ def refused_without_room(broker):
     assert result.returncode == 1 and broker.dir in result.stderr and "no space left" in result.stderr, result.stderr
 
 
-def producers_are_told_and_readers_served(landing, name="tmpfs"):
-    disk = Disk(name + "-" + landing, 300 if name == "xfs" else 64, name)
-    broker = Broker("%s-%s/data" % (name, landing), [HTTP, "penstock.log.map.landing.enable=" + landing])
-    broker.log = os.path.join(TMP, "%s-%s.log" % (name, landing))
+def producers_get_errors_and_consumers_are_served(mapped, name="tmpfs"):
+    disk = Disk(name + "-" + mapped, 300 if name == "xfs" else 64, name)
+    broker = Broker("%s-%s/data" % (name, mapped), [HTTP, "penstock.log.map.landing.enable=" + mapped])
+    broker.log = os.path.join(TMP, "%s-%s.log" % (name, mapped))
     broker.start()
     client, sent = broker.client(), []
     assert client.create_topic("t", configs=[("segment.bytes", "4000000")])[0] == 0
     for turn in range(3):
-        if landing == "true" and turn != 1:
+        if mapped == "true" and turn != 1:
             produce_until_mapped(broker, client, "t", sent)
         disk.fill()
         error, text = produce_until_refused(client, "t", sent)
@@ -81,7 +81,7 @@ def producers_are_told_and_readers_served(landing, name="tmpfs"):
         error, text = client.create_topic("later-%d" % turn)
         assert error == 0, (name, text)
         assert client.produce("later-%d" % turn, batch([b"v"])) == (0, 0)
-        if turn == 1:  # killed on a full disk: it says so at the start, and goes on when there is room
+        if turn == 1:  # killed on a full disk: the broker reports that at the start, and continues when there is room
             disk.fill()
             broker.kill()
             if name == "tmpfs":  # elsewhere the last block of a file may have room for a start
@@ -124,17 +124,17 @@ def status_and_overview_report_a_full_disk():
 
 
 def written_batches():
-    producers_are_told_and_readers_served("false")
+    producers_get_errors_and_consumers_are_served("false")
 
 
 def mapped_batches():
-    producers_are_told_and_readers_served("true")
+    producers_get_errors_and_consumers_are_served("true")
 
 
 def mapped_batches_on_a_device():
     for kind in ("ext4", "xfs"):
         try:
-            producers_are_told_and_readers_served("true", kind)
+            producers_get_errors_and_consumers_are_served("true", kind)
         except Unavailable as why:
             print("left out: %s" % why)
 

@@ -1,4 +1,4 @@
-"""An input/output error costs its log directory until the next start, and nothing else."""
+"""An I/O error takes its log directory offline until the next start, and affects nothing else."""
 import re
 from faults import *
 
@@ -58,7 +58,7 @@ KINDS = ["t-%d/*.log", "t-%d/*.index", "t-%d/*.timeindex", "t-%d/*.snapshot", "t
 
 
 def whatever_file_fails_nothing_acknowledged_is_lost():
-    """Segments roll after five batches and are given up soon, so that every kind of file is written all the time."""
+    """Segments roll after five batches and are deleted soon, so that every kind of file is written all the time."""
     broker = two_directories("kinds", OFTEN)
     client, data = broker.client(), batch([os.urandom(50) * 100])
     small = [("segment.index.bytes", "60"), ("index.interval.bytes", "1"), ("retention.bytes", "100000"), ("file.delete.delay.ms", "0")]
@@ -68,7 +68,7 @@ def whatever_file_fails_nothing_acknowledged_is_lost():
     ends = {well: 0, bad: 0}
 
     def produce(partition, count):
-        """Returns the answers that were no acknowledgement."""
+        """Returns the responses that were errors."""
         refused = set()
         for _ in range(count):
             error, offset = client.produce("t", data, partition)
@@ -96,8 +96,8 @@ def whatever_file_fails_nothing_acknowledged_is_lost():
             assert not produce(partition, 1), kind
     broker.fail("*", "/b/*leader-epoch-checkpoint", "EIO")
     assert client.create_topic("new", 2, SYNCED)[0] == 0
-    answers = {place_of(broker, "new", i): client.produce("new", data, i)[0] for i in range(2)}
-    assert answers == {"a": 0, "b": STORAGE_ERROR}, answers
+    errors = {place_of(broker, "new", i): client.produce("new", data, i)[0] for i in range(2)}
+    assert errors == {"a": 0, "b": STORAGE_ERROR}, errors
     broker.kill()
 
 
@@ -128,7 +128,7 @@ def a_stop_with_a_failed_directory_ends():
     broker.fail("*", "/b/", "EIO")
     assert client.produce("t", batch([b"w"]), [place_of(broker, "t", i) for i in range(2)].index("b"))[0] == STORAGE_ERROR
     broker.process.send_signal(signal.SIGTERM)
-    assert broker.process.wait(60) == 1  # so that whoever watches it takes notice
+    assert broker.process.wait(60) == 1  # so that a supervisor notices
     assert "clean=false" in broker.text()
     broker.work()
     broker.start()

@@ -1,11 +1,11 @@
-"""Data directories of Apache Kafka open here, after a clean stop and after a kill; then they are ours to write to."""
+"""Apache Kafka's data directories open after a clean shutdown and after a kill, and then accept appends."""
 from groups import *
 from kafka_data import GROUP, consumed, expected, unpack
 
 EXPECTED = expected()
 TOPICS = sorted({topic for topic, _ in EXPECTED})
 MARKERS = {("txn", 0): 6, ("txn", 1): 6}  # four committed and two aborted transactions
-OPEN = "txn-open"  # a transaction nobody ends: its time is up when the directory is opened here, and it is aborted
+OPEN = "txn-open"  # an open transaction, which has timed out and is aborted when the directory is opened
 CONFIGS = {
     "append-time": {"message.timestamp.type": "LogAppendTime", "retention.ms": "-1"},
     "codec-gzip": {"index.interval.bytes": "1024", "retention.ms": "-1", "segment.bytes": "1048576"},
@@ -32,7 +32,7 @@ def open_transaction_is_aborted():
 
 
 def everything_is_there(more):
-    """`more` records were added to every partition: what a consumer gets is as before, and those behind."""
+    """`more` records were added to every partition: a consumer gets the old records, then these."""
     for topic in TOPICS:
         committed = consumed(BUILD, broker.port, topic)
         everything = consumed(BUILD, broker.port, topic, uncommitted=True)
@@ -57,7 +57,7 @@ def add(value):
 
 offsets = None
 for state in ("clean", "killed"):
-    # compaction waits: it would shorten what is compared
+    # delay compaction, which would remove records that the test compares
     broker = Broker(state, ["log.cleaner.enable=false"])
     broker.dir = unpack(state, os.path.join(TMP, state))
     client = GroupClient(broker.start().port)

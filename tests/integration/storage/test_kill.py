@@ -1,8 +1,8 @@
-"""kill -9 in the middle of load: every acknowledged batch is there afterwards, byte for byte, offsets dense.
+"""kill -9 under load: afterwards every acknowledged batch exists, byte for byte, and the offsets have no gaps.
 
-Small segments, so that the kill meets rolls, sealing and prefaulted tails; both landings in turn.  A round is a fraction
-of a second.  The seed is the same each time: a failure speaks of what was changed since.  PENSTOCK_KILLS asks for
-another number of kills and a new seed (make soak), PENSTOCK_SEED for a certain one."""
+Segments are small, so that the kill meets rolls, seals and mapped windows; rounds alternate between mapped and written appends.
+A round takes a fraction of a second. The seed is the same in every run, so a failure points to a recent change.
+PENSTOCK_KILLS sets another number of kills and picks a new seed (make soak); PENSTOCK_SEED sets the seed."""
 import random, select, signal
 from penstock import *
 
@@ -21,7 +21,7 @@ BATCHES = {"fast": [batch([DICE.randbytes(60000)]) for _ in range(24)],
            "synced": [batch([DICE.randbytes(500)] * (1 + i % 3)) for i in range(24)],
            "often": [batch([DICE.randbytes(700)] * (1 + i % 4)) for i in range(24)]}
 IN_FLIGHT = {"fast": 8, "slow": 3, "synced": 4, "often": 4}
-PER_SECOND = {"fast": 500, "slow": 20000, "synced": 20000, "often": 20000}  # 30 MB/s are enough for a mapped tail, and the disk is shared
+PER_SECOND = {"fast": 500, "slow": 20000, "synced": 20000, "often": 20000}  # 30 MB/s are enough for a mapped window, and the disk is shared
 
 
 def records_in(data):
@@ -29,11 +29,11 @@ def records_in(data):
 
 
 class Producer:
-    """Keeps a few requests in flight on one connection and notes what was acknowledged where."""
+    """Keeps a few requests in flight on one connection and records the offset of each acknowledged batch."""
 
     def __init__(self, broker, topic, acknowledged):
         self.client, self.topic, self.acknowledged = broker.client(60), topic, acknowledged
-        self.sent = []  # indexes of batches not answered yet
+        self.sent = []  # indexes of batches without a response yet
         self.next = 0
 
     def send_some(self, elapsed):
@@ -62,7 +62,7 @@ def load_until_killed(broker, acknowledged, seconds):
         for ready in select.select(list(by_socket), [], [], 0.002)[0]:
             by_socket[ready].receive()
     broker.process.send_signal(signal.SIGKILL)
-    for p in producers:  # what left the broker before it died counts as well
+    for p in producers:  # responses sent before the broker died count too
         try:
             while p.sent:
                 p.receive()
@@ -105,23 +105,23 @@ def main():
     acknowledged = {topic: {} for topic in TOPICS}
     checked = {topic: 0 for topic in TOPICS}
     broker = Broker(settings=["log.retention.check.interval.ms=3600000", "log.flush.offset.checkpoint.interval.ms=100"])
-    landing = "penstock.log.map.landing.enable="
-    broker.settings.append(landing + "true")
+    mapped = "penstock.log.map.landing.enable="
+    broker.settings.append(mapped + "true")
     broker.start()
     client = broker.client()
     for topic in TOPICS:
         assert client.create_topic(topic, configs=SETTINGS[topic])[0] == 0
     for i in range(KILLS):
-        # the mapped tail opens after a quarter of a second of load
+        # the mapped window opens after a quarter of a second of load
         load_until_killed(broker, acknowledged, DICE.choice((0.02, 0.1, 0.3, 0.45)) + DICE.random() / 10)
-        broker.settings[-1] = landing + DICE.choice(("true", "true", "false"))
+        broker.settings[-1] = mapped + DICE.choice(("true", "true", "false"))
         broker.start()
         client = broker.client(60)
         for topic in TOPICS:
             # every fifth time from the beginning: older segments must have stayed as they were
             offset = 0 if i % 5 == 4 or i == KILLS - 1 else checked[topic]
             checked[topic] = check(client, topic, acknowledged[topic], offset)
-        if i % 5 == 4:  # enough on the disk
+        if i % 5 == 4:  # limits the disk usage
             for topic in TOPICS:
                 assert client.delete_topic(topic) == 0
                 assert client.create_topic(topic, configs=SETTINGS[topic])[0] == 0

@@ -1,4 +1,4 @@
-"""Several log.dirs: partitions spread over them, move between them under load, and live on where one has failed."""
+"""Several log.dirs: partitions spread over them, move between them under load, and survive the failure of another directory."""
 import re, threading
 from messages import ask
 from faults import *
@@ -12,7 +12,7 @@ VALUE = os.urandom(10000)
 
 
 def places(topic):
-    """{partition: [(directory, is a copy under way), ...]}"""
+    """{partition: [(directory, is a future copy), ...]}"""
     found = {}
     for result in ask(broker.client(), "DescribeLogDirs", 4, {"topics": None})["results"]:
         for entry in result["topics"]:
@@ -24,9 +24,9 @@ def places(topic):
 
 
 def move(topic, to, partition=0):
-    answer = ask(broker.client(), "AlterReplicaLogDirs", 2, {"dirs": [
+    response = ask(broker.client(), "AlterReplicaLogDirs", 2, {"dirs": [
         {"path": DIRS[to], "topics": [{"name": topic, "partitions": [partition]}]}]})
-    assert answer["results"][0]["partitions"][0]["errorCode"] == 0, answer
+    assert response["results"][0]["partitions"][0]["errorCode"] == 0, response
     return lambda: places(topic).get(partition) == [(to, False)]
 
 
@@ -50,7 +50,7 @@ def read(topic, offset=0):
 
 
 class Load(threading.Thread):
-    """One numbered message after the other, each until it is acknowledged."""
+    """Produces numbered messages in order, retrying each until it is acknowledged."""
 
     def __init__(self, topic):
         super().__init__()
@@ -73,8 +73,8 @@ class Load(threading.Thread):
         assert self.error == 0, self.error
 
 
-class Questions(threading.Thread):
-    """Asks what needs the partition's log, over and over; only good answers will do."""
+class Requests(threading.Thread):
+    """Repeatedly sends requests that need the partition's log; none may fail."""
 
     def __init__(self, topic):
         super().__init__()
@@ -114,7 +114,7 @@ def partitions_spread_over_the_directories():
 
 def nobody_notices_a_partition_that_moves_under_load():
     assert broker.client().create_topic("moving", 1, [("segment.bytes", "1048576")])[0] == 0
-    load, questions = Load("moving"), Questions("moving")
+    load, questions = Load("moving"), Requests("moving")
     load.start()
     questions.start()
     for i in range(6):
@@ -131,8 +131,8 @@ def nobody_notices_a_partition_that_moves_under_load():
 
 
 class Impatient(GroupClient):
-    def when_loaded(self, answer):
-        return answer()
+    def when_loaded(self, response):
+        return response()
 
 
 def a_group_commits_while_its_offsets_move():
@@ -150,7 +150,7 @@ def a_group_commits_while_its_offsets_move():
 
 
 class Transactions(threading.Thread):
-    """One transaction of one record after the other."""
+    """Runs transactions of one record each, in sequence."""
 
     def __init__(self, topic, name):
         super().__init__()
@@ -166,7 +166,7 @@ class Transactions(threading.Thread):
 
 
 def transactions_go_on_while_their_partition_moves():
-    """Some begin and some end at that moment: neither may wait for the other."""
+    """Transactions begin and end during the move, and neither they nor the move may wait for the other."""
     assert broker.client().create_topic("exact")[0] == 0
     writers = [Transactions("exact", "writer%d" % i) for i in range(8)]
     for writer in writers:
@@ -183,16 +183,16 @@ def transactions_go_on_while_their_partition_moves():
 
 
 def set_speed(value):
-    """Of copying between directories; None: no limit."""
-    answer = ask(broker.client(), "IncrementalAlterConfigs", 1, {"resources": [
+    """Sets the rate limit for copying between directories; None removes it."""
+    response = ask(broker.client(), "IncrementalAlterConfigs", 1, {"resources": [
         {"resourceType": 4, "resourceName": "1", "configs": [{
             "name": "replica.alter.log.dirs.io.max.bytes.per.second", "configOperation": int(value is None),
             "value": value and str(value)}]}]})
-    assert answer["responses"][0]["errorCode"] == 0, answer
+    assert response["responses"][0]["errorCode"] == 0, response
 
 
 def a_move_is_as_slow_as_it_shall_be():
-    """At a byte a second it would take a month, until the limit is lifted."""
+    """At one byte per second the move would take a month, until the limit is lifted."""
     client, data = broker.client(60), batch([VALUE * 80])
     assert client.create_topic("slow")[0] == 0
     for _ in range(4):

@@ -1,4 +1,4 @@
-"""A machine that lost power may have lost records its consumers saw: a new leader epoch begins, and they can tell."""
+"""After a power loss, records that consumers saw may be gone. A new leader epoch begins, so that consumers can detect that."""
 import glob
 from penstock import *
 from messages import ask
@@ -37,7 +37,7 @@ def main():
     broker.kill()
     segment, = glob.glob(os.path.join(broker.dir, TOPIC + "-0", "*.log"))
     whole = 10 * len(batch([b"value 0"]))
-    with open(segment, "r+b") as f:  # what had not reached the disk
+    with open(segment, "r+b") as f:  # the records that had not reached the disk
         f.truncate(whole - 3 * whole // 10)
     broker.start()
     client = broker.client()

@@ -1,5 +1,5 @@
-"""The limits on windows hold with more partitions than can have one, and quiet partitions give everything back.  The same at full
-size: tests/bench/mapping_bounds.py."""
+"""The limits on windows hold with more partitions than can have one, and quiet partitions release theirs.
+tests/bench/mapping_bounds.py runs the same at full size."""
 import glob
 from file_systems import Disk, Unavailable, enter_mount_namespace
 from mapping import *

@@ -1,5 +1,5 @@
-"""A fault on a store into a mapped segment costs its log directory, as a failed write does: the daemon lives on, the batch is not
-acknowledged, and the other directory keeps working.  The cases with a failing device need root."""
+"""A fault on a store into a mapped segment takes its log directory offline, as a failed write does. The daemon keeps running,
+the batch is not acknowledged, and the other directory keeps working.  The cases with a failing device need root."""
 import ctypes, mmap, resource
 from file_systems import Disk, Unavailable, enter_mount_namespace, libc
 from mapping import *
@@ -7,7 +7,7 @@ from mapping import *
 STORAGE_ERROR = 56
 SYS_PROCESS_MADVISE, MADV_PAGEOUT = 440, 21
 ATTEMPTS = 5
-QUIET_SECONDS = 5  # then a log gives back its window
+QUIET_SECONDS = 5  # then a log releases its window
 
 
 class Scene:
@@ -35,7 +35,7 @@ class Scene:
         return error
 
     def refuses(self, value):
-        """False: the machine was so slow that the window may be gone, and the case has to be tried again."""
+        """Returns False if the machine was so slow that the window may be gone; the case must then be retried."""
         error = self.produce(value)
         if error == 0 and time.monotonic() - self.appended_at >= QUIET_SECONDS:
             self.broker.kill()

@@ -1,4 +1,4 @@
-"""A broker with far more segments than descriptors: nearly every request finds its file closed, and nobody notices."""
+"""A broker with far more segments than descriptors: nearly every request finds its file closed, and clients do not notice."""
 import random, threading
 from penstock import *
 
@@ -13,7 +13,7 @@ def open_files():
 
 
 def everything_is_there(extra):
-    """Each partition of `many` has as many records as rounds of appends, `long` one a segment."""
+    """Each partition of `many` has as many records as rounds of appends, and `long` has one per segment."""
     client = broker.client(60)
     for partition in random.sample(range(PARTITIONS), PARTITIONS):
         found = client.read_all("many", partition)
@@ -48,7 +48,7 @@ def more_partitions_than_descriptors_are_made_and_written():
     assert client.create_topic("many", PARTITIONS)[0] == 0
     assert client.create_topic("long", 1, [("segment.ms", "1000")])[0] == 0
     now = int(time.time() * 1000) - SEGMENTS * 2000
-    for i in range(SEGMENTS):  # every record lies a segment.ms later: a segment of its own
+    for i in range(SEGMENTS):  # each record is one segment.ms later, so it gets its own segment
         produced = client.produce("long", batch([b"segment %d" % i], now + i * 2000))
         assert produced == (0, i), (produced, i, open_files())
     client.close()
@@ -91,12 +91,12 @@ def a_clean_stop_and_a_kill_leave_the_same():
 def old_segments_are_given_up():
     client = broker.client(60)
     request = array([string("long") + array([struct.pack(">iq", 0, SEGMENTS // 2)])]) + struct.pack(">i", 30000)
-    answer = client.call(21, 0, request)
-    answer.take("i")
-    answer.take("i")
-    answer.string()
-    answer.take("i")
-    assert answer.take("iqh") == (0, SEGMENTS // 2, 0)
+    response = client.call(21, 0, request)
+    response.take("i")
+    response.take("i")
+    response.string()
+    response.take("i")
+    assert response.take("iqh") == (0, SEGMENTS // 2, 0)
     client.close()
     everything_is_there(3)
 

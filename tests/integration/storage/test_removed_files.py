@@ -1,4 +1,4 @@
-"""Somebody removes files under the running daemon: what is open is read on, what is not costs itself alone."""
+"""Another process removes files under the running daemon. Open files stay readable; a closed one loses only its own records."""
 import shutil
 from transactions import *
 
@@ -7,7 +7,7 @@ COUNT = 12
 
 
 def restarted(name):
-    """A broker that has opened no segment yet of its topic "t": a record each, one millisecond apart"""
+    """Returns a broker that has not opened any segment of topic "t" yet. Each has one record, 1 ms after the last."""
     broker = Broker(name).start()
     client = broker.client()
     assert client.create_topic("t", configs=[("segment.bytes", "1048576")])[0] == 0
@@ -26,7 +26,7 @@ def open_segments_are_read_without_their_directory():
     values = broker.client().read_all("t")
     assert len(values) == COUNT
     shutil.rmtree(directory)
-    assert broker.client().read_all("t") == values  # the indexes of the first ones had been put away
+    assert broker.client().read_all("t") == values  # the indexes of the first segments had been unloaded
     assert "log.index.unsaved file=%s/%s" % (directory, segment(0)) in broker.text()
     broker.kill()
 
@@ -44,7 +44,7 @@ def a_segment_that_is_gone_costs_what_was_in_it():
 
 
 def a_segment_that_cannot_be_opened_is_an_error_of_the_storage():
-    """Also for the root user, whom no permission keeps out."""
+    """This also works as root, which ignores file permissions."""
     broker, directory = restarted("unreadable")
     os.rename(os.path.join(directory, segment(5)), os.path.join(directory, "aside"))
     os.mkdir(os.path.join(directory, segment(5)))

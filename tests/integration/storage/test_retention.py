@@ -1,4 +1,4 @@
-"""Space comes back as the topic's settings say: by age, by size, on request, and together with compaction."""
+"""Disk space is freed as the topic's settings require: by age, by size, on request, and together with compaction."""
 import glob
 from penstock import *
 
@@ -66,25 +66,25 @@ def deleted_files_wait_for_their_delay():
 
 
 def records_are_deleted_on_request():
-    create("asked")
-    fill("asked", 60)
+    create("requested")
+    fill("requested", 60)
 
     def delete(offset):
-        r = client.call(21, 0, array([string("asked") + array([struct.pack(">iq", 0, offset)])]) + struct.pack(">i", 30000))
+        r = client.call(21, 0, array([string("requested") + array([struct.pack(">iq", 0, offset)])]) + struct.pack(">i", 30000))
         r.take("i"), r.take("i"), r.string(), r.take("i")
         return r.take("iqh")[1:]
 
     assert delete(50) == (50, 0)
-    assert delete(7) == (50, 0)  # it never falls
+    assert delete(7) == (50, 0)  # the log start never goes back
     assert delete(61) == (-1, 1)
-    assert client.fetch("asked", 49)[0] == 1 and start("asked") == 50
-    wait_for(lambda: len(files("asked", ".log")) == 1, "the segments below to go", 60)
+    assert client.fetch("requested", 49)[0] == 1 and start("requested") == 50
+    wait_for(lambda: len(files("requested", ".log")) == 1, "the segments below to go", 60)
 
 
 def compaction_and_age_work_together():
-    """Of each key the newest stays, and that only until it is old."""
+    """Only each key's newest record stays, and only until it expires."""
     create("both", ("cleanup.policy", "compact,delete"), ("retention.ms", str(HOUR)), ("segment.ms", "1000"))
-    for i in range(10):  # each a segment of its own
+    for i in range(10):  # each in its own segment
         assert client.produce("both", batch([b"old"], NOW - 3 * HOUR + i * 2000, keys=[b"%d" % i])) == (0, i)
     wait_for(lambda: start("both") == 10, "old records to go", 60)
     for i in range(10):
@@ -103,9 +103,9 @@ def compaction_and_age_work_together():
 
 
 def what_is_gone_stays_gone():
-    before = {topic: start(topic) for topic in ("age", "size", "both", "asked")}
+    before = {topic: start(topic) for topic in ("age", "size", "both", "requested")}
     path = os.path.join(broker.dir, "log-start-offset-checkpoint")
-    wait_for(lambda: "asked 0 50" in open(path).read(), "the checkpoint", 60)
+    wait_for(lambda: "requested 0 50" in open(path).read(), "the checkpoint", 60)
     broker.restart()
     again = broker.client()
     assert {topic: again.list_offset(topic, -2)[2] for topic in before} == before

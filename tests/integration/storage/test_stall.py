@@ -1,4 +1,4 @@
-"""A daemon that is stopped for a while (SIGSTOP, SIGCONT) goes on where it was."""
+"""A daemon that is suspended for a while (SIGSTOP, SIGCONT) continues where it was."""
 import threading
 from penstock import *
 
@@ -14,13 +14,13 @@ wrong = []
 
 
 def produce(topic):
-    """Each batch until it is acknowledged; offsets say that none was taken twice."""
+    """Produces batches one at a time, and checks by their offsets that none was appended twice."""
     client = broker.client(120)
     data = batch([VALUE])
     while not ending.is_set():
-        answer = client.produce(topic, data)
-        if answer != (0, sent[topic]):
-            wrong.append((topic, answer, sent[topic]))
+        response = client.produce(topic, data)
+        if response != (0, sent[topic]):
+            wrong.append((topic, response, sent[topic]))
             return
         sent[topic] += 1
 
@@ -32,9 +32,9 @@ for _ in range(STOPS):
     before = dict(sent)
     wait_for(lambda: wrong or all(sent[topic] > before[topic] + 20 for topic in sent), "load", 60)
     broker.process.send_signal(signal.SIGSTOP)
-    waiting = broker.client(120)  # the kernel takes the connection
+    waiting = broker.client(120)  # the kernel accepts the connection
     correlation = waiting.send(18, 0, b"")
-    time.sleep(0.2)  # the stop itself: nothing is waited for
+    time.sleep(0.2)  # the length of the suspension, not a wait for a condition
     broker.process.send_signal(signal.SIGCONT)
     assert waiting.receive()[0] == correlation
     waiting.close()

@@ -1,4 +1,4 @@
-"""A stop does not wait for partitions that are to move to another directory; they move after the next start."""
+"""A shutdown does not wait for partitions that are moving to another directory; they move after the next start."""
 from faults import *
 from messages import ask
 
@@ -19,10 +19,10 @@ def a_stop_leaves_them_where_they_are():
         assert client.produce("t", batch([b"%d" % i]), i) == (0, 0)
     before = [held(path) for path in DIRS]
     assert all(before)
-    answer = ask(client, "AlterReplicaLogDirs", 2, {"dirs": [
+    response = ask(client, "AlterReplicaLogDirs", 2, {"dirs": [
         {"path": DIRS[1], "topics": [{"name": "t", "partitions": list(range(PARTITIONS))}]}]})
-    assert not any(p["errorCode"] for topic in answer["results"] for p in topic["partitions"])
-    broker.fail("rename", "recovery-point-offset-checkpoint", "EIO", 20)  # it is not written for each of them
+    assert not any(p["errorCode"] for topic in response["results"] for p in topic["partitions"])
+    broker.fail("rename", "recovery-point-offset-checkpoint", "EIO", 20)  # the checkpoint is not written once per move
     broker.stop()
     broker.work()
     text = broker.text()

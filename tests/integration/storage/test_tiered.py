@@ -19,7 +19,7 @@ def contents(folder):
 
 
 def without_first_segment(name):
-    """A stopped broker whose partition t-0 lacks its first segment, and the first offset that it still has."""
+    """Returns a stopped broker whose partition t-0 lacks its first segment, and the first offset that it still has."""
     broker = Broker(name).start()
     client = broker.client()
     assert client.create_topic("t", 1, [("segment.bytes", "1048576")])[0] == 0

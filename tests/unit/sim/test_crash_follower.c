@@ -1,8 +1,10 @@
-/* A follower's log: batches from leaders, truncations, new beginnings, consumers, losses of power.
+/* A follower's log under replicated batches, truncations, restarts at a new offset, consumers and power
+ * losses.
  *
- * What the log may hold is a tree: each batch was appended after another one.  At any time, and after every
- * crash, the log is a way through it, and all it knows of producers, transactions and epochs is what a fresh
- * log knows that was given the same batches.  What a consumer holds never changes. */
+ * All batches ever appended form a tree, in which each batch's parent is the batch that it was appended
+ * after. At any time, and after every crash, the log must be a path in this tree. Its producers,
+ * transactions and epochs must equal those of a fresh log with the same batches. Bytes that a consumer
+ * holds must never change. */
 #include "broker/log/compaction/compaction.h"
 #include "broker/log/log_internal.h"
 #include "tests/sim/crash_disk.h"
@@ -32,7 +34,7 @@
 
 struct node {
     int parent;
-    int same_offset; /* an older one that begins there, or NOTHING */
+    int same_offset; /* an older node with the same base offset, or NOTHING */
     int64_t base_offset;
     int64_t end_offset;
     int32_t epoch;
@@ -40,7 +42,7 @@ struct node {
     uint8_t *bytes;
 };
 
-/* What a consumer was given: it reads on from the descriptor whenever it likes. */
+/* A slice that a consumer holds and may read from its descriptor at any time. */
 struct held {
     struct log_slice slice;
     uint8_t *bytes;
@@ -52,11 +54,11 @@ struct follower {
     char image[300];
     char reference[300];
     struct node nodes[NODES_MAX];
-    int by_offset[NODES_MAX]; /* the newest one that begins there, modulo NODES_MAX; NOTHING */
+    int by_offset[NODES_MAX]; /* the newest node with this base offset modulo NODES_MAX, or NOTHING */
     int node_count;
     int tip;       /* the last batch in the log */
-    int safe;      /* the last one that survives a loss of power, as it was flushed */
-    int64_t begin; /* the log is empty and begins there, while tip is NOTHING */
+    int safe;      /* the last flushed batch, which must survive a power loss */
+    int64_t begin; /* the start of the empty log, while tip is NOTHING */
     int32_t epoch;
     int32_t sequences[PRODUCERS];
     struct held held[HELD_MAX];
@@ -67,11 +69,11 @@ struct follower {
     int64_t high_watermark;
     bool clean;
     uint64_t turn;   /* for sim_window_configure */
-    unsigned one_in; /* a crash at one of so many steps; 0: none */
+    unsigned one_in; /* a step crashes with a probability of 1 / one_in; 0: never */
     unsigned crashes;
 };
 
-/* ---- what the log should be ---- */
+/* ---- the expected log ---- */
 
 static int64_t end_of(const struct follower *run, int node)
 {
@@ -88,7 +90,7 @@ static int find_node(const struct follower *run, const uint8_t *bytes, size_t le
     return node;
 }
 
-/* Each batch is followed by one that was appended after it.  Returns the last. */
+/* Checks that each batch is a child of the one before it. Returns the last batch. */
 static int check_way(const struct follower *run, struct log *log)
 {
     struct log_offsets offsets = log_offsets(log);
@@ -133,7 +135,7 @@ static bool comes_after(const struct follower *run, int node, int ancestor)
     return node == ancestor;
 }
 
-/* A fresh log with everything up to that batch. */
+/* Builds a fresh log with all batches up to `tip`. */
 static struct log *make_reference(struct follower *run, int64_t start, int tip)
 {
     struct log_env env = run->fixture.env;
@@ -278,7 +280,7 @@ static enum crash_kind leave_image(struct follower *run)
     return kind;
 }
 
-/* Returns the last batch of what was left. */
+/* Recovers the crash image and returns its last batch. */
 static int recover(struct follower *run, const char *path)
 {
     struct log_opening opening = opening_of(run, path);
@@ -323,7 +325,7 @@ static void before_step(void *arg)
         crash(run);
 }
 
-/* ---- a life ---- */
+/* ---- one incarnation ---- */
 
 static void checkpoint(struct follower *run)
 {
@@ -354,7 +356,7 @@ static uint8_t *next_bytes(struct follower *run, uint32_t *ret_size)
         spec.sequence = run->sequences[which];
         run->sequences[which] += spec.count;
     }
-    if (run->fixture.config.compact) /* every key is there once, and nothing that a compaction takes away */
+    if (run->fixture.config.compact) /* every key is unique, so compaction removes nothing */
         return batch_make(&spec, ret_size);
     if (which == 0 && dice_hit(&run->dice, 2)) { /* ends the transaction, if there is one */
         bytes = marker_make(spec.producer_id, 0, dice_hit(&run->dice, 3), ret_size);
@@ -364,11 +366,12 @@ static uint8_t *next_bytes(struct follower *run, uint32_t *ret_size)
     bytes = batch_make(&spec, ret_size);
     if (which < 2)
         bytes[RECORD_BATCH_ATTRIBUTES_AT + 1] |= RECORD_BATCH_TRANSACTIONAL;
-    record_batch_set_max_timestamp(bytes, *ret_size, spec.timestamp_ms + spec.count); /* and the CRC */
+    /* also updates the CRC */
+    record_batch_set_max_timestamp(bytes, *ret_size, spec.timestamp_ms + spec.count);
     return bytes;
 }
 
-/* As the next one in the leader's log; compaction may have taken some before it. */
+/* Adds the next batch of the leader's log. Compaction may have left a gap before it. */
 static const struct node *add_node(struct follower *run, int parent)
 {
     struct node *node = &run->nodes[run->node_count];
@@ -380,7 +383,7 @@ static const struct node *add_node(struct follower *run, int parent)
     node->parent = parent;
     node->base_offset = end_of(run, parent) + (dice_hit(&run->dice, 10) ? dice_roll(&run->dice, 5) : 0);
     node->end_offset = node->base_offset + info.last_offset_delta + 1;
-    if (parent == NOTHING && dice_hit(&run->dice, 2)) { /* the leader's log may begin inside of a batch */
+    if (parent == NOTHING && dice_hit(&run->dice, 2)) { /* the leader's log may begin inside a batch */
         node->base_offset = run->begin - dice_roll(&run->dice, (uint32_t)info.last_offset_delta + 1);
         if (node->base_offset < 0)
             node->base_offset = 0;
@@ -429,7 +432,7 @@ static void compact(struct follower *run)
         assert_int_equal(log_compact(run->fixture.log, &dirt, &settings, &result), PST_OK);
 }
 
-/* The last batch that ends at the offset or before it. */
+/* Returns the last batch that ends at or before the offset. */
 static int last_before(const struct follower *run, int node, int64_t offset)
 {
     while (node != NOTHING && run->nodes[node].end_offset > offset)
@@ -448,7 +451,7 @@ static void truncate_log(struct follower *run)
         span = 40;
     offset = offsets.end - dice_roll(&run->dice, span);
     tip = last_before(run, run->tip, offset);
-    if (!comes_after(run, tip, safe)) /* from now on nothing after it is promised */
+    if (!comes_after(run, tip, safe)) /* later batches no longer have to survive */
         run->safe = tip;
     assert_int_equal(log_truncate(run->fixture.log, offset), PST_OK);
     run->tip = tip;
@@ -468,7 +471,7 @@ static void truncate_log(struct follower *run)
     }
 }
 
-/* What the leader has begins elsewhere. */
+/* The leader's log begins at another offset. */
 static void restart(struct follower *run)
 {
     struct log_offsets offsets = log_offsets(run->fixture.log);

@@ -1,6 +1,8 @@
-/* A partition's log on a disk that loses power: after every crash everything that was promised is there.
+/* A partition's log on a disk that loses power: after every crash, all records acknowledged as durable
+ * exist.
  *
- * One thread, jobs of workers included, all decisions by dice: the printed seed repeats a run. */
+ * One thread runs everything, including the workers' jobs, and a seed drives all decisions. The printed
+ * seed repeats a run. */
 #include "broker/log/compaction/compaction.h"
 #include "broker/log/log_internal.h"
 #include "tests/sim/crash_disk.h"
@@ -22,7 +24,7 @@
 
 #define BATCHES_MAX     8192u
 #define PRODUCER_ID     77
-#define TXN_PRODUCER_ID 78 /* and the next ones */
+#define TXN_PRODUCER_ID 78 /* the first of TXN_PRODUCERS ids */
 #define TXN_PRODUCERS   3u
 #define TXNS_MAX        256u
 #define STARTS_MAX      5
@@ -30,13 +32,13 @@
 struct sent {
     int64_t offset;
     int32_t count;
-    int32_t epoch;         /* of the leader */
-    int32_t next_sequence; /* of its producer; -1: not that one's */
+    int32_t epoch;         /* leader epoch */
+    int32_t next_sequence; /* of PRODUCER_ID; -1 for other producers' batches */
     uint32_t size_bytes;
     uint8_t *bytes; /* as they must be in the log */
 };
 
-/* Of one record, and a marker. */
+/* A transaction of one record and a marker. */
 struct txn {
     int64_t producer_id;
     int64_t first;
@@ -56,18 +58,18 @@ struct run {
     struct sent sent[BATCHES_MAX];
     unsigned sent_count; /* the last one may not be acknowledged */
     int64_t published_end;
-    int64_t durable_end; /* what producers were told is on the disk ends here */
+    int64_t durable_end; /* records below were acknowledged as durable */
     int64_t checkpointed_recovery_point;
     int64_t checkpointed_start;
     int64_t checkpointed_cleaned;
-    int64_t start; /* none that a crash leaves is above it */
+    int64_t start; /* no recovered log start may exceed this */
     int32_t epoch; /* one for each start */
     int32_t sequence;
     int32_t txn_sequence;
     struct txn txns[TXNS_MAX]; /* by their first offset */
     unsigned txn_count;
     uint64_t turn;   /* for sim_window_configure */
-    unsigned one_in; /* a crash at one of so many steps; 0: none */
+    unsigned one_in; /* a step crashes with a probability of 1 / one_in; 0: never */
     unsigned crashes;
     bool clean;
 };
@@ -90,7 +92,7 @@ static const struct sent *find_sent(const struct run *run, int64_t offset)
     return low < run->sent_count && run->sent[low].offset == offset ? &run->sent[low] : NULL;
 }
 
-/* Every batch is one that was sent, at its offset, and they follow each other.  *ret_last: the newest one. */
+/* Checks that the batches are consecutive and are those sent for their offsets. *ret_last is the newest. */
 static void check_slice(const struct run *run, const struct log_slice *slice, int64_t *offset,
                         const struct sent **ret_last)
 {
@@ -137,7 +139,7 @@ static const struct sent *check_records(const struct run *run, struct log *log)
     return last;
 }
 
-/* The producer that sends its last batch again is told the old offset. */
+/* A producer that resends its last batch gets the original offset. */
 static void check_retry(const struct sent *last, struct log *log)
 {
     struct record_batch_info info;
@@ -165,7 +167,7 @@ static const struct txn *find_txn(const struct run *run, int64_t producer_id, in
     return NULL;
 }
 
-/* Whoever reads only what is committed is told of each that was aborted, and of no other. */
+/* A read_committed consumer learns of every aborted transaction, and of no other. */
 static void check_transactions(const struct run *run, struct log *log)
 {
     struct log_offsets offsets = log_offsets(log);
@@ -191,7 +193,8 @@ static void check_transactions(const struct run *run, struct log *log)
     }
 }
 
-/* No transaction that has ended keeps readers from going on; one whose record is gone may, up to its end. */
+/* No ended transaction holds back the last stable offset. One whose record was deleted may do so until it
+ * ends. */
 static void check_last_stable(const struct run *run, struct log *log)
 {
     struct log_offsets offsets = log_offsets(log);
@@ -212,7 +215,7 @@ static void check_last_stable(const struct run *run, struct log *log)
         assert_int_equal(offsets.last_stable, expected);
 }
 
-/* A reader that has seen an earlier leader learns where that one's records end. */
+/* A consumer that has seen an earlier leader epoch learns where that epoch ends. */
 static void check_epochs(const struct run *run, struct log *log)
 {
     struct log_offsets offsets = log_offsets(log);
@@ -295,7 +298,7 @@ static void before_step(void *arg)
         crash(run);
 }
 
-/* ---- before it ---- */
+/* ---- before the crash ---- */
 
 static void flushed(struct log_flush_waiter *waiter, enum pst_status status)
 {
@@ -316,7 +319,7 @@ static void wait_for_disk(struct run *run)
     log_flush_wait(run->fixture.log, &waiter->waiter);
 }
 
-/* Where the next batch goes, while others are on their way. */
+/* Returns the offset of the next batch, counting the batches in flight. */
 static int64_t next_offset(const struct run *run)
 {
     const struct sent *last = run->sent_count > 0 ? &run->sent[run->sent_count - 1] : NULL;
@@ -325,7 +328,7 @@ static int64_t next_offset(const struct run *run)
                                                               : run->published_end;
 }
 
-/* What the next batch will be in the log is noted before it is on its way. */
+/* Records the expected bytes of the next batch before it is appended. */
 static void note_sent(struct run *run, const uint8_t *batch, uint32_t size_bytes, int32_t count)
 {
     struct sent *sent = &run->sent[run->sent_count];
@@ -417,7 +420,7 @@ static void begin_transaction(struct run *run, int64_t producer_id)
     uint8_t *batch = batch_make(&spec, &size);
 
     batch[RECORD_BATCH_ATTRIBUTES_AT + 1] |= RECORD_BATCH_TRANSACTIONAL;
-    record_batch_set_max_timestamp(batch, size, spec.timestamp_ms + 1); /* and the CRC */
+    record_batch_set_max_timestamp(batch, size, spec.timestamp_ms + 1); /* also updates the CRC */
     assert_true(run->txn_count < TXNS_MAX);
     run->txns[run->txn_count++] = (struct txn){producer_id, run->published_end, INT64_MAX, false};
     append_from_coordinator(run, batch, size);
@@ -447,7 +450,7 @@ static void go_on_with_transactions(struct run *run)
     begin_transaction(run, producer_id);
 }
 
-/* A crash in the middle of a write or a copy: a part of the batch lies beyond the end. */
+/* Simulates a crash during a write or copy, which leaves part of the batch beyond the end. */
 static void append_in_parts(struct run *run)
 {
     struct log_append append = {.origin = APPEND_FROM_CLIENT, .leader_epoch = run->epoch};
@@ -482,7 +485,7 @@ static void raise_start(struct run *run)
         log_raise_start(run->fixture.log, offsets.start + (offsets.end - offsets.start) / 2, &start), PST_OK);
 }
 
-/* Every key is there once: all segments are written anew, and hold what they held. */
+/* Every key is unique, so compaction rewrites all segments with the same records. */
 static void compact(struct run *run)
 {
     static const struct compaction_settings settings = {
@@ -525,7 +528,7 @@ static void take_step(struct run *run)
         inline_workers_run(run->fixture.workers, &run->dice);
 }
 
-/* What is not in the log any more was never sent. */
+/* Treats the batches that the log has lost as never sent. */
 static void forget_lost(struct run *run, int64_t end)
 {
     while (run->sent_count > 0 && run->sent[run->sent_count - 1].offset >= end)
@@ -548,7 +551,7 @@ static void open_log(struct run *run)
     struct log_opening opening = opening_of(run, run->fixture.path);
     char *text = NULL;
 
-    run->clean = false; /* the marker of a clean stop goes before anything is opened */
+    run->clean = false; /* the clean-shutdown marker is removed before any log is opened */
     sim_window_configure(&run->fixture, &run->dice, run->turn++, 10000 + dice_roll(&run->dice, 20000));
     run->epoch++;
     opening.leader_epoch++;
@@ -568,7 +571,7 @@ static void close_cleanly(struct run *run)
     run->clean = true;
 }
 
-/* The machine loses power, and goes on with what the disk holds. */
+/* The machine loses power and restarts with what the disk holds. */
 static void lose_power(struct run *run)
 {
     char left[320];
@@ -578,7 +581,7 @@ static void lose_power(struct run *run)
     leave_image(run);
     run->start = log_offsets(run->fixture.log).start;
     run->published_end = run->durable_end;
-    workers_drain(run->fixture.workers); /* what happens now does not count */
+    workers_drain(run->fixture.workers); /* these writes are not part of the image */
     log_fixture_close(&run->fixture);
     run->durable_end = run->published_end;
     crash_disk_end();
@@ -597,7 +600,7 @@ static void live(struct run *run)
         take_step(run);
 }
 
-/* One life of a log after the other: what an earlier one has left beside the batches is met by the next. */
+/* Runs several incarnations of one log, so that each meets the small files that the earlier ones left. */
 static void live_on(struct run *run)
 {
     live(run);

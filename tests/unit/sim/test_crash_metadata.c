@@ -1,5 +1,5 @@
-/* The metadata log on a disk that loses power: an intent that was answered is there, one that was not is
- * there as a whole or not at all. */
+/* The metadata log on a disk that loses power: a completed operation survives, and one in progress
+ * survives entirely or not at all. */
 #include "broker/metadata/image/image.h"
 #include "broker/metadata/metadata.h"
 #include "common/arena.h"
@@ -29,14 +29,14 @@ struct run {
     struct metadata *md;
     struct arena *arena;
     const char *image;
-    uint64_t seen[SEEN_MAX]; /* what crashes during this intent have left */
+    uint64_t seen[SEEN_MAX]; /* the states that crashes during this operation have left */
     unsigned seen_count;
     int64_t ids_promised; /* producer ids below were handed out */
     unsigned one_in;
     unsigned crashes;
 };
 
-/* ---- what an image says, as a number ---- */
+/* ---- a hash of the metadata image ---- */
 
 static uint64_t mix(uint64_t sum, struct str text)
 {
@@ -83,7 +83,7 @@ static void open_at(const struct metadata_settings *settings, struct metadata **
 
 static void ids_allocated(struct metadata_intent *intent)
 {
-    (void)intent; /* the answer is there when the function returns */
+    (void)intent; /* the result is ready when the call returns */
 }
 
 static void crash(struct run *run)
@@ -114,7 +114,7 @@ static void before_step(void *arg)
         crash(run);
 }
 
-/* ---- intents ---- */
+/* ---- metadata operations ---- */
 
 static struct str name_of(unsigned number, char to[16])
 {
@@ -136,7 +136,7 @@ static int16_t any_config(void *arg, enum metadata_resource type, struct str nam
     return KAFKA_NONE;
 }
 
-/* Some exist already: these are refused, the others are made together. */
+/* Topics that already exist are rejected; the others are created together. */
 static void create_topics(struct run *run)
 {
     struct metadata_new_topic topics[3] = {0};
@@ -212,7 +212,7 @@ static void send_intent(struct run *run)
     for (unsigned i = 0; i < run->seen_count; i++)
         assert_true(run->seen[i] == before || run->seen[i] == after);
     run->seen_count = 0;
-    crash(run); /* answered: from here on it is there */
+    crash(run); /* the operation has completed, so it must survive */
     assert_true(run->seen[0] == after);
     arena_clear(run->arena);
 }

@@ -1,5 +1,5 @@
-/* A clean stop of many partitions on a disk that loses power in the middle of it: what was flushed before is
- * there, and where the marker of a clean stop is, everything. */
+/* A clean shutdown of many partitions, interrupted by a power loss. Records flushed earlier must survive,
+ * and all records must if the clean-shutdown marker exists. */
 #include "broker/log/files/open_files.h"
 #include "broker/log/manager/log_manager.h"
 #include "tests/sim/crash_disk.h"
@@ -21,7 +21,7 @@
 #include <cmocka.h>
 
 #define CRASHES_DEFAULT 60
-#define PARTITIONS      70 /* so many that they are made durable together */
+#define PARTITIONS      70 /* enough to be synced together */
 #define FILES_MAX       30
 #define TOPIC           STR_LITERAL("topic")
 
@@ -37,7 +37,7 @@ struct run {
     bool stopped;
 };
 
-/* The cleaner wants it; there is none here. */
+/* A stub for the cleaner, which links against it but does not run here. */
 enum pst_status workers_resize(struct workers *workers, unsigned thread_count)
 {
     (void)workers;
@@ -107,7 +107,7 @@ static int sync_one(const char *path, const struct stat *info, int type, struct 
 
 static char synced_root[300];
 
-/* Bytes first, names afterwards. */
+/* Syncs the files first, then the directories. */
 static int sync_everything(int fd)
 {
     (void)fd;

@@ -1,4 +1,4 @@
-/* A fetcher and its leader, who is a function of the test: what is asked for after each kind of answer. */
+/* Runs a fetcher against a scripted leader, and checks the request that follows each kind of response. */
 #include "broker/metadata/metadata.h"
 #include "broker/partition/registry.h"
 #include "broker/peers/peers.h"
@@ -26,11 +26,11 @@
 
 static const struct uuid topic_id = {.bytes = {7}};
 
-/* ---- the partition: what it is told ---- */
+/* ---- a stub partition that records its calls ---- */
 
 static struct follow_position position;
-static bool second_catches_up; /* partition 1, where a test has it */
-static const void *askers[2];  /* of both */
+static bool second_catches_up; /* partition 1, in the tests that have it */
+static const void *askers[2];  /* of both partitions */
 static int ends_told;
 static int64_t told_start, told_end;
 
@@ -68,13 +68,13 @@ enum follow_outcome partition_follow_ends(struct partition *partition, const voi
     return FOLLOW_ON;
 }
 
-/* ---- the way to the leader ---- */
+/* ---- stub connections to the leader ---- */
 
 static struct manual_clock clock_of_test;
 static struct reactor reactor;
 static struct peer_line {
-    struct peer_request *asked; /* the request under way; NULL: none */
-} lines[2];                     /* in the order in which they were needed */
+    struct peer_request *asked; /* the request in flight, or NULL */
+} lines[2];                     /* in the order in which they were opened */
 static unsigned line_count;
 
 struct reactor *peers_reactor(struct peers *peers)
@@ -114,7 +114,7 @@ int64_t metadata_broker_epoch(const struct metadata *md)
     return 1;
 }
 
-/* ---- the stage ---- */
+/* ---- the fixture ---- */
 
 struct stage {
     struct fetching fetching;
@@ -182,7 +182,7 @@ static int close_stage(void **state)
     return 0;
 }
 
-/* What comes after at most so long. */
+/* Lets at most `ms` pass while waiting for the next request. */
 static void wait_ms(struct stage *stage, int64_t ms)
 {
     struct heap_node *first;
@@ -258,7 +258,7 @@ static void answer_fetch(struct stage *stage, int16_t whole, int32_t session_id,
     answer_fetch_of(stage, &lines[0], 0, whole, session_id, error);
 }
 
-/* `stray`: also of a partition that was not asked for. */
+/* With `stray`, the response also has a partition that was not requested. */
 static void answer_end(struct stage *stage, int64_t offset, bool stray)
 {
     struct list_offsets_response_partition_response parts[2] = {{.offset = offset}, {.partition_index = 9}};
@@ -271,7 +271,7 @@ static void answer_end(struct stage *stage, int64_t offset, bool stray)
 
 /* ---- tests ---- */
 
-/* Also where the leader has our end by now, and nothing has to be cut. */
+/* This also holds if the leader has reached the follower's end by now, so that nothing is truncated. */
 static void who_was_out_of_range_is_fetched_again(void **state)
 {
     struct stage *stage = *state;
@@ -304,7 +304,7 @@ static void an_end_that_is_none_cuts_nothing(void **state)
     assert_int_equal(fetch_asked()->topics_count, 1);
 }
 
-/* Nothing of an answer counts that has more than was asked for, neither then nor later. */
+/* A response with more than was requested is ignored entirely, both at once and later. */
 static void half_an_answer_is_none(void **state)
 {
     struct stage *stage = *state;
@@ -329,7 +329,7 @@ static void a_lost_session_is_begun_anew_at_once(void **state)
     assert_int_equal(fetch_asked()->topics_count, 1);
 }
 
-/* The leader would keep it for minutes. */
+/* The leader would otherwise keep the old session for minutes. */
 static void a_session_that_was_given_up_ends_with_the_next(void **state)
 {
     struct stage *stage = *state;
@@ -345,7 +345,7 @@ static void a_session_that_was_given_up_ends_with_the_next(void **state)
     assert_int_equal(fetch_asked()->session_epoch, 1);
 }
 
-/* Another leader was elected while the log was being cut: it is known for sure a moment later. */
+/* Another leader was elected during a truncation; the new role is certain a moment later. */
 static void a_role_that_is_put_off_is_asked_for_again(void **state)
 {
     struct stage *stage = *state;
@@ -382,18 +382,19 @@ static void a_new_partition_is_asked_for_at_once(void **state)
     run_jobs(stage);
     assert_int_equal(fetch_asked_on(&lines[1])->topics[0].partitions[0].partition, 1);
 
-    answer_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE); /* now the first one takes it over */
+    answer_fetch(stage, KAFKA_NONE, 40, KAFKA_NONE); /* now the first connection takes the partition over */
     assert_int_equal(fetch_asked()->topics[0].partitions[0].partition, 1);
     answer_fetch_of(stage, &lines[1], 1, KAFKA_NONE, 41, KAFKA_NONE);
     assert_int_equal(fetch_asked_on(&lines[1])->topics_count, 0);
     assert_int_equal(fetch_asked_on(&lines[1])->forgotten_topics_data_count, 1);
     assert_int_equal(fetch_asked()->max_wait_ms, stage->options.replica_fetch_wait_max_ms);
-    assert_int_equal(fetch_asked_on(&lines[1])->max_wait_ms, 0); /* it is needed for the next new one */
+    /* it must stay free for the next new partition */
+    assert_int_equal(fetch_asked_on(&lines[1])->max_wait_ms, 0);
     answer_fetch_of(stage, &lines[1], 1, KAFKA_NONE, 41, KAFKA_NONE);
     assert_null(lines[1].asked);
 }
 
-/* Producers to the others would wait for what the leader has to read from its disk. */
+/* Otherwise producers to the other partitions would wait for the leader's disk reads. */
 static void a_partition_that_catches_up_has_a_connection_of_its_own(void **state)
 {
     struct stage *stage = *state;
@@ -402,7 +403,8 @@ static void a_partition_that_catches_up_has_a_connection_of_its_own(void **state
     second_catches_up = true;
     position.offset++;
     answer_fetch_of(stage, &lines[0], 1, KAFKA_NONE, 40, KAFKA_NONE);
-    assert_int_equal(fetch_asked()->topics[0].partitions[0].partition, 1); /* until the other one has it */
+    /* until the other connection has it */
+    assert_int_equal(fetch_asked()->topics[0].partitions[0].partition, 1);
     assert_int_equal(fetch_asked_on(&lines[1])->topics[0].partitions[0].partition, 1);
     answer_fetch_of(stage, &lines[0], 1, KAFKA_NONE, 40, KAFKA_NONE);
     assert_int_equal(fetch_asked()->topics_count, 0);

@@ -1,7 +1,7 @@
-/* Several brokers replicate one partition while everything breaks: whatever was acknowledged stays.
+/* Several brokers replicate one partition under random faults, and no acknowledged record may be lost.
  *
  * The rules are the broker's (broker/partition/isr.h); clock, network, disks and the controller are
- * models.  All decisions by dice: the printed seed repeats a run. */
+ * models. A seed drives all decisions, and the printed seed repeats a run. */
 #include "tests/sim/model_world.h"
 
 #include <setjmp.h>
@@ -15,8 +15,8 @@
 
 #define RUNS_DEFAULT 1000
 #define CHAOS_MS     150000
-#define PEACE_MS     120000 /* then everybody must have everything */
-/* Followers of the model fetch once a tick: with less, one that is well is rightly dropped now and then. */
+#define PEACE_MS     120000 /* by then every replica must have all records */
+/* Model followers fetch once per tick. With a smaller limit, a healthy one would sometimes leave the ISR. */
 #define PEACE_LAG_MS 3000
 
 static void fence_the_silent(void)
@@ -89,7 +89,7 @@ static void break_something(void)
 
 /* ---- a run ---- */
 
-/* -1: none is due. */
+/* Returns -1 if no delivery is due. */
 static int next_delivery(void)
 {
     int next = -1;
@@ -118,7 +118,7 @@ static void deliver_due(void)
         int32_t to = world.messages[i].to;
 
         if (to != CONTROLLER && world.broker[to].paused_ms > world.now_ms) {
-            world.deliveries[i].at_ms = world.broker[to].paused_ms; /* it waits in the socket */
+            world.deliveries[i].at_ms = world.broker[to].paused_ms; /* the message waits in the socket */
             continue;
         }
         message = world.messages[i];
@@ -156,7 +156,7 @@ static void begin_run(uint64_t seed)
     world.now_ms = 0;
     world.peace = false;
     world.brokers = 2 + (int)dice_roll(&world.dice, MODEL_BROKERS_MAX - 1);
-    /* Short ones let more things meet than Kafka's 9 and 30 s. */
+    /* Timeouts shorter than Kafka's 9 s and 30 s make more events overlap. */
     world.session_ms = 500 + dice_roll(&world.dice, dice_hit(&world.dice, 3) ? 9000 : 2000);
     world.lag_max_ms = 500 + dice_roll(&world.dice, dice_hit(&world.dice, 3) ? 30000 : 3000);
     replicas = 1 + (int)dice_roll(&world.dice, (uint32_t)(world.brokers < 4 ? world.brokers : 4));
@@ -176,7 +176,7 @@ static void begin_run(uint64_t seed)
     }
 }
 
-/* Everything works again: all replicas are in sync and equal. */
+/* After the faults have ended, all replicas must be in sync and equal. */
 static void judge_peace(void)
 {
     const struct model_partition *partition = &world.controller.now.partition;
@@ -184,11 +184,11 @@ static void judge_peace(void)
 
     if (partition->leader < 0 && partition->isr.count + partition->elr.count == 0 &&
         !model_ids_have(&partition->replicas, partition->last_known_leader))
-        return; /* the last one that led has been moved away: Kafka leaves that to an operator */
+        return; /* the last leader was reassigned away; Kafka leaves that to an operator */
     if (partition->leader < 0)
-        judge_fails("nobody leads in the end", leader);
+        judge_fails("there is no leader in the end", leader);
     if (partition->isr.count != partition->replicas.count)
-        judge_fails("not all are in sync in the end", leader);
+        judge_fails("not all replicas are in sync in the end", leader);
     if (leader->replication.role != REPLICA_LEADS || leader->promise_count > 20)
         judge_fails("the leader does not serve in the end", leader);
     if (leader->replication.high_watermark < world.published_end ||
@@ -196,7 +196,7 @@ static void judge_peace(void)
         judge_fails("records are lost in the end", leader);
 }
 
-/* A follower that says it is well, and does not fetch, is not waited for. */
+/* A follower that heartbeats but does not fetch must leave the ISR. */
 static void judge_laggard(void)
 {
     int32_t leader = world.controller.now.partition.leader;
@@ -208,7 +208,7 @@ static void judge_laggard(void)
     world.cut_ms[laggard][leader] = FREE;
     run_until(world.now_ms + world.lag_max_ms + 5000);
     if (world.controller.now.partition.leader == leader && model_ids_have(isr, laggard))
-        judge_fails("who lags stays in sync", &world.broker[laggard]);
+        judge_fails("a lagging follower stays in the ISR", &world.broker[laggard]);
 }
 
 static void run_seed(uint64_t seed)

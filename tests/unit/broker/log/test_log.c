@@ -23,7 +23,7 @@
 
 static const struct batch_spec plain = {.count = 3, .value_bytes = 100, .timestamp_ms = FIXTURE_NOW_MS};
 
-/* ---- what is refused ---- */
+/* ---- refused batches ---- */
 
 enum damage {
     NONE,
@@ -235,7 +235,7 @@ static void every_offset_and_limit_reads_whole_batches_from_the_right_one(void *
             int64_t end = offset + 1 + (limit % 90) / 3 * 3;
             enum pst_status status;
 
-            end = (end + 2) / 3 * 3; /* a batch border, as high watermark and last stable offset are */
+            end = (end + 2) / 3 * 3; /* a batch boundary, like a high watermark or last stable offset */
             if (end > 600)
                 end = 600;
             while ((status = log_read(fixture.log, offset, end, limit, true, &slice)) == PST_AGAIN)
@@ -252,8 +252,7 @@ static void every_offset_and_limit_reads_whole_batches_from_the_right_one(void *
     log_fixture_free(&fixture);
 }
 
-/* Drops the first segment from the page cache.  Where /tmp is in memory this does nothing, and nothing is
- * cold. */
+/* Drops the first segment from the page cache. Has no effect if /tmp is in memory. */
 static void make_cold(const struct log_fixture *fixture)
 {
     int fd = open(path_in(fixture->path, "00000000000000000000.log"), O_RDONLY | O_CLOEXEC);
@@ -403,11 +402,11 @@ static void an_unused_file_is_closed_once_it_is_on_disk(void **state)
     for (int i = 0; i < 20; i++)
         log_fixture_append(&fixture, &plain);
     assert_int_equal(log_fixture_read_all(&fixture), 60);
-    workers_drain(fixture.workers); /* what rolls have left to do needs the files */
+    workers_drain(fixture.workers); /* the seal jobs need the files */
     while (log_read(fixture.log, 0, 60, 400, true, &slice) == PST_AGAIN)
         log_read_warm(fixture.log, 0, 60);
     log_close_files(fixture.log, UINT64_MAX, UINT_MAX);
-    assert_int_equal(open_files_count(), before + 1); /* the slice's */
+    assert_int_equal(open_files_count(), before + 1); /* the slice's file */
     assert_int_equal(log_offsets(fixture.log).recovery_point, 60);
     assert_int_equal(log_raise_start(fixture.log, 30, &start), PST_OK);
     assert_int_equal(pread(slice.fd, header, sizeof header, slice.position_bytes), sizeof header);
@@ -524,7 +523,7 @@ static void a_retry_gets_its_first_offsets_also_after_a_restart(void **state)
 
 /* ---- transactions ---- */
 
-/* Returns how many there were. */
+/* Returns the number of damaged indexes. */
 static size_t damage_txn_indexes(const struct log_fixture *fixture)
 {
     char pattern[300];
@@ -570,7 +569,7 @@ static void an_aborted_transaction_is_listed_also_across_segments_and_restarts(v
         assert_int_equal(log_aborted_txns(fixture.log, 13, 17, &txns, &count), PST_OK);
         assert_int_equal(count, 0);
         log_fixture_close(&fixture);
-        if (restart >= 2) /* and without what they are listed in */
+        if (restart >= 2) /* also with a damaged transaction index */
             assert_int_equal(damage_txn_indexes(&fixture), 1);
         log_fixture_open(&fixture, restart % 2 == 0, restart == 3 ? 23 : 0);
         assert_int_equal(log_offsets(fixture.log).last_stable, 23);
@@ -578,9 +577,9 @@ static void an_aborted_transaction_is_listed_also_across_segments_and_restarts(v
     log_fixture_free(&fixture);
 }
 
-/* What happens to transaction indexes, of which there is one. */
+/* Observes the operations on the log's only transaction index. */
 static struct {
-    const struct log_fixture *fixture; /* copied before each step; NULL: not */
+    const struct log_fixture *fixture; /* copied before each step, unless NULL */
     unsigned copies;
     bool unsynced;
     bool closed_unsynced;
@@ -684,7 +683,7 @@ static void one_aborted_and_one_open(struct log_fixture *fixture, int64_t segmen
     workers_drain(fixture->workers);
 }
 
-/* Leaves the fixture with what a kill would. */
+/* Puts the fixture's files into the state that a kill would leave. */
 static void kill_log(struct log_fixture *fixture)
 {
     const char *copy = copy_name(fixture, 999);
@@ -827,7 +826,7 @@ static void a_full_disk_refuses_the_append_and_later_appends_work(void **state)
     failing.pwritev_errno = 0;
     assert_int_equal(log_fixture_append(&fixture, &plain), 3);
     assert_int_equal(log_fixture_read_all(&fixture), 6);
-    /* and what a failed write left beyond the end does not survive the stop */
+    /* the bytes of a failed write beyond the end do not survive the shutdown */
     failing.pwritev_errno = ENOSPC;
     failing.pwritev_partial_bytes = 100;
     assert_int_equal(log_fixture_append_bytes(&fixture, bytes, size).outcome, APPEND_NO_SPACE);
@@ -926,7 +925,7 @@ static void a_flush_is_acknowledged_only_when_the_disk_has_it(void **state)
     append = log_fixture_append_bytes(&fixture, bytes, size);
     failing.fdatasync_errno = EIO;
     assert_int_equal(wait_flush(fixture.log, append.end_offset), PST_OFFLINE);
-    failing.fdatasync_errno = 0; /* the kernel forgets; we do not */
+    failing.fdatasync_errno = 0; /* the kernel forgets the error, but the log must not */
     assert_int_equal(wait_flush(fixture.log, append.end_offset), PST_OFFLINE);
     assert_int_equal(log_flush(fixture.log), PST_OFFLINE);
     assert_int_equal(log_offsets(fixture.log).recovery_point, 3);
@@ -948,7 +947,7 @@ static void indexes_follow_kafkas_rules(void **state)
     (void)state;
     free(batch_make(&spec, &size));
     log_fixture_init(&fixture);
-    fixture.config.index_interval_bytes = 2 * size; /* an entry once MORE than two batches lie between */
+    fixture.config.index_interval_bytes = 2 * size; /* an entry after MORE than two batches */
     log_fixture_open(&fixture, true, 0);
     for (int i = 0; i < 10; i++) {
         spec.timestamp_ms += 10;
@@ -962,8 +961,7 @@ static void indexes_follow_kafkas_rules(void **state)
         assert_int_equal(load_be32(index + 8 * i + 4), 3 * (i + 1) * size);
     }
     times = file_get(path_in(fixture.path, "00000000000000000000.timeindex"), &length);
-    assert_int_equal(length,
-                     3 * 12); /* the last batch is the last entry already: the final one adds nothing */
+    assert_int_equal(length, 3 * 12); /* the last batch already has an entry, so closing adds none */
     assert_int_equal(load_be64(times + 24), FIXTURE_NOW_MS - 1000 + 100 + 1);
     assert_int_equal(load_be32(times + 32), 19);
     free(index);
@@ -999,7 +997,7 @@ static void segments_roll_by_size_and_by_time(void **state)
     log_fixture_free(&fixture);
 }
 
-/* Workers that follow leaders and read for consumers would be late by seconds where a disk is busy. */
+/* On a busy disk, the workers that replicate and read for consumers would otherwise stall for seconds. */
 static void no_worker_waits_for_the_disk_after_a_roll(void **state)
 {
     struct log_fixture fixture;
@@ -1019,15 +1017,15 @@ static void no_worker_waits_for_the_disk_after_a_roll(void **state)
     assert_false(path_exists(path_in(fixture.path, "00000000000000000000.index")));
     held_workers_release(&hold, fixture.env.syncers);
     assert_int_equal(log_offsets(fixture.log).recovery_point,
-                     6); /* nothing of the active segment had to be */
+                     6); /* the active segment did not have to be synced */
     assert_true(path_exists(path_in(fixture.path, "00000000000000000000.index")));
     log_fixture_close(&fixture);
     workers_free(fixture.env.syncers);
     log_fixture_free(&fixture);
 }
 
-/* Whether the segment of a record is closed when that is `age_ms` old; with a second record, or without,
- * after a restart. */
+/* Whether a record's segment is rolled at the age `age_ms`: by a second record, or without one after a
+ * restart. */
 static bool is_rolled(bool compact, int64_t age_ms, bool second)
 {
     struct log_fixture fixture;
@@ -1064,7 +1062,7 @@ static void a_compacted_log_rolls_in_time_for_the_largest_lag(void **state)
     }
 }
 
-/* In an empty log a second record of this age begins a segment, or not. */
+/* Whether a second record, `age_ms` after the first, starts a new segment. */
 static bool rolls_after(int64_t age_ms, int64_t jitter_ms, const char *name)
 {
     struct log_fixture fixture;

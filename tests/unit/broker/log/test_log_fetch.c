@@ -1,4 +1,4 @@
-/* What a waiting consumer learns beside its slice. */
+/* The aborted transactions and readable bytes that log_fetch returns with a slice. */
 #include "broker/log/log_fetch.h"
 #include "common/bytes.h"
 #include "common/crc32c.h"
@@ -12,12 +12,12 @@
 #include <cmocka.h>
 
 #define PRODUCER 11
-#define MANY     (LOG_FETCH_ABORTED_MAX + 500) /* more than one answer names */
+#define MANY     (LOG_FETCH_ABORTED_MAX + 500) /* more than one response may list */
 
 enum { DATA = 1, ABORT = 2 };
 
-/* Transactions of one record each, at every other offset; their markers lie between them.  `parts`: only the
- * records, or only the markers. */
+/* Appends transactions of one record each at every other offset, with their markers in between. `parts`
+ * selects the records, the markers or both. */
 static void append_aborted(struct log_fixture *fixture, unsigned count, unsigned parts)
 {
     struct batch_spec spec = {.count = 1, .timestamp_ms = FIXTURE_NOW_MS, .producer_id = PRODUCER};
@@ -32,7 +32,7 @@ static void append_aborted(struct log_fixture *fixture, unsigned count, unsigned
         struct log_append end = {
             .bytes = marker, .size_bytes = marker_size, .origin = APPEND_FROM_COORDINATOR};
 
-        store_be64(bytes, 0); /* the log has put its own offset there */
+        store_be64(bytes, 0); /* undo the offset that the log assigned */
         store_be32(bytes + 53, i);
         store_be32(bytes + 17, crc32c(0, bytes + 21, size - 21));
         if (parts & DATA) {
@@ -48,7 +48,7 @@ static void append_aborted(struct log_fixture *fixture, unsigned count, unsigned
     free(marker);
 }
 
-/* What the answer to a reader at `offset` holds; the transactions it names are those from there on. */
+/* Fetches at `offset`, and checks that the listed transactions are those from there on. */
 static void read_at(struct log_fixture *fixture, int64_t offset, uint32_t length_max, uint32_t *ret_length,
                     unsigned *ret_named)
 {
@@ -84,13 +84,13 @@ static void an_answer_names_the_aborted_transactions_of_its_own_records(void **s
         assert_in_range(length, 32768, 65536);
         assert_in_range(named, length / pair_bytes, length / pair_bytes + 100); /* as exact as the index */
     }
-    read_at(&fixture, 0, UINT32_MAX, &length, &named); /* all that may be named at once, and no failure */
+    read_at(&fixture, 0, UINT32_MAX, &length, &named); /* lists the maximum and does not fail */
     assert_in_range(length, 1 << 20, log_size_bytes(fixture.log) - 1);
     assert_in_range(named, length / pair_bytes, LOG_FETCH_ABORTED_MAX);
     log_fixture_free(&fixture);
 }
 
-/* Three records a segment, or two. */
+/* Segments have three or two records each. */
 static void append_segments(struct log_fixture *fixture, int count)
 {
     static const struct batch_spec spec = {.count = 1, .value_bytes = 200, .timestamp_ms = FIXTURE_NOW_MS};
@@ -109,7 +109,7 @@ static unsigned named_at(struct log_fixture *fixture, int64_t offset)
     return named;
 }
 
-/* What a reader finds on its way is remembered for later ones. */
+/* A search caches the range without aborts for later readers. */
 static void an_abort_is_found_although_nobody_found_one_before_it_came(void **state)
 {
     struct log_fixture fixture;

@@ -1,4 +1,4 @@
-/* What a start finds out about records that disappeared while the broker was stopped. */
+/* Detecting at startup that records disappeared while the broker was down. */
 #include "broker/log/files/checkpoint.h"
 #include "broker/log/manager/log_manager.h"
 #include "tests/support/log_fixture.h"

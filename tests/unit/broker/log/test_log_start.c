@@ -1,4 +1,4 @@
-/* What a log says of records that are gone from its front. */
+/* Offsets and epochs of a log whose oldest records were deleted. */
 #include "tests/support/log_fixture.h"
 
 #include <setjmp.h>
@@ -35,8 +35,8 @@ static void the_last_stable_offset_is_never_below_the_log_start(void **state)
     log_fixture_free(&fixture);
 }
 
-/* A reader at the end of an emptied log has seen epoch 0; whoever asks for it must not take the log for cut.
- */
+/* A consumer at the end of an emptied log has seen epoch 0, and must not conclude that the log was
+ * truncated. */
 static void an_epoch_without_records_ends_where_the_log_does(void **state)
 {
     struct log_fixture fixture;
@@ -57,7 +57,7 @@ static void an_epoch_without_records_ends_where_the_log_does(void **state)
             assert_int_equal(end, 3);
             assert_in_range(epoch, 0, asked);
         }
-        log_epoch_end(fixture.log, 3, 2, &epoch, &end); /* of the future */
+        log_epoch_end(fixture.log, 3, 2, &epoch, &end); /* a future epoch */
         assert_int_equal(end, -1);
         log_fixture_free(&fixture);
     }

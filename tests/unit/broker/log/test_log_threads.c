@@ -19,8 +19,8 @@
 struct shared {
     struct log_fixture fixture;
     _Atomic bool done;
-    bool compacted; /* offsets have holes */
-    bool closing;   /* files that nobody uses are closed all the time */
+    bool compacted; /* offsets have gaps */
+    bool closing;   /* idle files are closed continuously */
     _Atomic int64_t read_records;
     _Atomic int flushes;
 };
@@ -39,7 +39,7 @@ static void *append_many(void *arg)
     return NULL;
 }
 
-/* Follows the end; whatever it is given starts with the batch it asked for. */
+/* Follows the log end, and checks that each slice starts with the requested batch. */
 static void *follow(void *arg)
 {
     struct shared *shared = arg;

@@ -1,4 +1,4 @@
-/* Which batch of a producer may come first, and how many producers are known. */
+/* Which batch may be a producer's first, and how many producers a log tracks. */
 #include "broker/log/files/producer_state.h"
 #include "tests/support/log_fixture.h"
 
@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-/* Three records of a producer nobody else uses. */
+/* Appends three records from a producer that only this test uses. */
 static enum append_outcome append_first(struct log_fixture *fixture, int64_t producer_id, int32_t sequence,
                                         bool transactional, int16_t txn_version)
 {
@@ -25,7 +25,8 @@ static enum append_outcome append_first(struct log_fixture *fixture, int64_t pro
 
     if (transactional)
         bytes[RECORD_BATCH_ATTRIBUTES_AT + 1] |= RECORD_BATCH_TRANSACTIONAL;
-    record_batch_set_max_timestamp(bytes, append.size_bytes, spec.timestamp_ms + 2); /* and the CRC */
+    /* also updates the CRC */
+    record_batch_set_max_timestamp(bytes, append.size_bytes, spec.timestamp_ms + 2);
     append.bytes = bytes;
     log_append(fixture->log, &append, 1);
     free(bytes);
@@ -42,7 +43,7 @@ static void a_transaction_begins_with_sequence_0(void **state)
     assert_int_equal(append_first(&fixture, 1, 3, true, 2), APPEND_OUT_OF_ORDER_SEQUENCE);
     assert_int_equal(append_first(&fixture, 1, 0, true, 2), APPEND_OK);
     assert_int_equal(append_first(&fixture, 1, 3, true, 2), APPEND_OK);
-    /* sequences used to go on from one transaction to the next, and others' records may have expired */
+    /* before version 2, sequences continue across transactions; a plain producer's state may have expired */
     assert_int_equal(append_first(&fixture, 2, 3, true, 0), APPEND_OK);
     assert_int_equal(append_first(&fixture, 3, 3, false, 0), APPEND_OK);
     log_fixture_free(&fixture);
@@ -91,7 +92,7 @@ static void many_producers_are_known_until_they_expire(void **state)
     producer_state_free(producers);
 }
 
-/* In whatever order they end; each end costs the same. */
+/* Transactions may end in any order, at a constant cost each. */
 static void the_earliest_open_transaction_is_known_among_many(void **state)
 {
     struct producer_state *producers = producer_state_new(1000);

@@ -1,4 +1,4 @@
-/* What a crash may leave behind, and what the log makes of it. */
+/* Recovery from the states that a crash may leave. */
 #include "tests/support/log_fixture.h"
 #include "tests/support/temp_dir.h"
 
@@ -78,7 +78,7 @@ static void a_tail_torn_at_any_byte_is_cut_to_the_last_whole_batch(void **state)
     log_fixture_free(&fixture);
 }
 
-/* Or the next clean start would take the producers from it. */
+/* Otherwise the next clean start would load the producers from that snapshot. */
 static void a_snapshot_of_what_was_cut_goes_also_after_a_clean_stop(void **state)
 {
     struct log_fixture fixture;
@@ -93,7 +93,8 @@ static void a_snapshot_of_what_was_cut_goes_also_after_a_clean_stop(void **state
     log_fixture_free(&fixture);
 }
 
-/* Such a cut leaves no torn batch, but the snapshot and the transaction index describe what is gone. */
+/* Such a truncation leaves no torn batch, but the snapshot and the transaction index describe lost
+ * records. */
 static void a_cut_between_two_batches_after_a_clean_stop_is_noticed(void **state)
 {
     (void)state;
@@ -198,7 +199,7 @@ static void segments_behind_a_cut_are_dropped(void **state)
     log_fixture_free(&fixture);
 }
 
-/* A roll leaves the file with what was preallocated or landing beyond its end until a worker cuts it. */
+/* After a roll, preallocated or unpublished bytes follow the old segment's end until it is sealed. */
 static void what_lies_behind_a_segment_not_sealed_yet_is_kept(void **state)
 {
     struct log_fixture fixture;
@@ -214,7 +215,7 @@ static void what_lies_behind_a_segment_not_sealed_yet_is_kept(void **state)
         bytes = realloc(bytes, 100000);
         assert_non_null(bytes);
         memset(bytes + length, 0, 100000 - length);
-        if (landed) { /* a whole batch that was never published, with the offsets of the one that was */
+        if (landed) { /* a whole unpublished batch with the same offsets as the next published one */
             memcpy(bytes + length, bytes, size);
             record_batch_set_offsets((uint8_t *)bytes + length, 6, 0);
         }
@@ -232,8 +233,8 @@ static void what_lies_behind_a_segment_not_sealed_yet_is_kept(void **state)
     log_fixture_free(&fixture);
 }
 
-/* Power was lost before the first segment was written, and the second had been: the log ends at the hole.
- * With an index the first one was sealed, and lacks what compaction took. */
+/* The power failed after the second segment had reached the disk but the first had not, so the log ends at
+ * the gap. If the first segment has an index, it was sealed, and compaction made the gap. */
 static void a_hole_ends_the_log_unless_compaction_made_it(void **state)
 {
     struct log_fixture fixture;
@@ -290,7 +291,7 @@ static void what_lies_below_the_recovery_point_is_trusted(void **state)
     (void)state;
     three_segments(&fixture);
     bytes = file_get(path_in(fixture.path, first_log), &length);
-    bytes[length - 1] ^= 1; /* not looked at */
+    bytes[length - 1] ^= 1; /* recovery does not read this */
     file_put(path_in(fixture.path, first_log), bytes, length);
     free(bytes);
     log_fixture_open(&fixture, false, 6);
@@ -390,7 +391,7 @@ static void a_kill_in_the_middle_of_work_loses_nothing_that_was_appended(void **
         log_fixture_open(&fixture, false, 0);
         assert_int_equal(log_offsets(fixture.log).end, 3 * (i + 1));
         assert_int_equal(log_fixture_read_all(&fixture), 3 * (i + 1));
-        spec.sequence = 3 * (i + 1); /* the producer goes on where it was */
+        spec.sequence = 3 * (i + 1); /* the producer continues its sequence */
         assert_int_equal(log_fixture_append(&fixture, &spec), 3 * (i + 1));
         log_fixture_close(&fixture);
         memcpy(fixture.path, original, sizeof original);
@@ -410,7 +411,8 @@ static struct log_append append_in_epoch(struct log_fixture *fixture, int32_t ep
     return append;
 }
 
-/* Recovery takes a falling epoch for the end of what is valid: it must not have been acknowledged. */
+/* Recovery takes a falling epoch for the end of the valid data, so such a batch must never be
+ * acknowledged. */
 static void a_stale_leaders_append_is_refused_and_what_was_acknowledged_is_recovered(void **state)
 {
     struct log_fixture fixture;
@@ -432,7 +434,7 @@ static void a_stale_leaders_append_is_refused_and_what_was_acknowledged_is_recov
     log_fixture_free(&fixture);
 }
 
-/* In segments of two: 2 2, 2 5, 5 5, 7. */
+/* The batches' epochs, in segments of two: 2 2, 2 5, 5 5, 7. */
 static void seven_batches_in_three_epochs(struct log_fixture *fixture)
 {
     static const int32_t epochs[] = {2, 2, 2, 5, 5, 5, 7};
@@ -449,7 +451,8 @@ static void seven_batches_in_three_epochs(struct log_fixture *fixture)
     log_fixture_close(fixture);
 }
 
-/* Without it a stale leader's append would be acknowledged, and the next recovery would cut it. */
+/* Without the epochs, a stale leader's append would be acknowledged, and the next recovery would truncate
+ * it. */
 static void lost_leader_epochs_are_read_from_the_batches(void **state)
 {
     static const char *const damages[] = {NULL, "", "0\n1\n", "0\n1\n2 0\n"};
@@ -483,7 +486,7 @@ static void lost_leader_epochs_are_read_from_the_batches(void **state)
     }
 }
 
-/* Saved after the log start had risen, which the checkpoint of that start does not know yet. */
+/* The epochs were saved after the log start had risen, but the log start checkpoint is older. */
 static void leader_epochs_that_begin_behind_the_log_start_are_read_from_the_batches(void **state)
 {
     static const char last_one[] = "0\n1\n7 18\n";

@@ -94,7 +94,7 @@ static bool segment_is_healthy(void)
     return so;
 }
 
-/* Everything up to the first fetch. */
+/* Runs the steps of a repair up to the first fetch. */
 static struct log_repair *survey(int64_t offset, struct log_gap *ret_gap)
 {
     struct log_repair *repair = NULL;
@@ -233,7 +233,8 @@ static void a_bad_copy_is_not_taken(void **state)
     record_batch_set_offsets(healthy_batch(7), 100, EPOCH);
     assert_int_equal(add_from(repair, 7), PST_CORRUPT);
     assert_int_equal(log_repair_finish(repair), PST_INVALID);
-    assert_int_equal(add_from(repair, 8), PST_OK); /* it lacks the batch, and the topic is not compacted */
+    /* the replica lacks the batch, and the topic is not compacted */
+    assert_int_equal(add_from(repair, 8), PST_OK);
     assert_int_equal(log_repair_finish(repair), PST_INVALID);
     log_repair_free(repair);
 }

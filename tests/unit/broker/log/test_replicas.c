@@ -1,4 +1,4 @@
-/* Leading, following, and batches from a leader. */
+/* Leader and follower roles, and batches from a leader. */
 #include "broker/log/log_internal.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/manual_clock.h"
@@ -44,14 +44,14 @@ static void only_the_leader_of_this_epoch_appends(void **state)
     assert_int_equal(append_under(&fixture, 5).outcome, APPEND_STALE_LEADER);
     assert_int_equal(log_offsets(fixture.log).end, 4);
     assert_int_equal(log_lead(fixture.log, 9), 4);
-    /* without a record it must not outlive the lead */
+    /* an epoch without records must not outlive the leadership */
     log_follow(fixture.log);
     assert_int_equal(log_truncate(fixture.log, 4), PST_OK);
     assert_int_equal(log_latest_epoch(fixture.log), 5);
     log_fixture_free(&fixture);
 }
 
-/* As many elections as no log survives: a bound, and no error of the disk. */
+/* Reaching the limit on leader epochs is not a disk error. */
 static void too_many_leader_epochs_refuse_appends_only(void **state)
 {
     struct batch_spec spec = {.count = 1, .timestamp_ms = FIXTURE_NOW_MS};
@@ -157,30 +157,30 @@ static void an_answer_is_taken_as_far_as_it_is_good(void **state)
     log_fixture_open(&fixture, true, 0);
     log_follow(fixture.log);
     add_to(&answer, 0, 4);
-    add_to(&answer, 7, 4); /* compaction has left a hole */
+    add_to(&answer, 7, 4); /* compaction has left a gap */
     two = answer.size_bytes;
     add_to(&answer, 10, 6);
     add_to(&answer, 13, 6);
-    /* what a later leader has written came while the answer was on its way */
+    /* batches of a later leader epoch than the request's are ignored */
     assert_int_equal(take(&fixture, &answer, 5).outcome, APPEND_OK);
     assert_int_equal(log_offsets(fixture.log).end, 10);
     assert_int_equal(log_latest_epoch(fixture.log), 4);
-    /* the same again does not follow */
+    /* the same batches again do not follow the log end */
     assert_int_equal(take(&fixture, &answer, 6).outcome, APPEND_INVALID_RECORD);
     memmove(answer.bytes, answer.bytes + two, answer.size_bytes - two);
     answer.size_bytes -= two;
-    /* cut short by the size of the answer */
+    /* the response ends in a partial batch */
     answer.size_bytes -= 1;
     assert_int_equal(take(&fixture, &answer, 6).outcome, APPEND_OK);
     assert_int_equal(log_offsets(fixture.log).end, 13);
-    /* damaged on the way: what comes before stays */
+    /* the batches before a damaged one are appended */
     answer.size_bytes = 0;
     add_to(&answer, 13, 6);
     add_to(&answer, 16, 6);
     answer.bytes[answer.size_bytes - 5] ^= 1;
     assert_int_equal(take(&fixture, &answer, 6).outcome, APPEND_CORRUPT);
     assert_int_equal(log_offsets(fixture.log).end, 16);
-    /* of a leader that is none any more */
+    /* batches from a stale leader */
     answer.size_bytes = 0;
     add_to(&answer, 16, 5);
     assert_int_equal(take(&fixture, &answer, 6).outcome, APPEND_STALE_LEADER);
@@ -248,7 +248,7 @@ static void a_follower_has_the_leaders_files(void **state)
             read_answer(leader.log, log_offsets(follower.log).end, answer.bytes, sizeof answer.bytes);
         assert_int_equal(take(&follower, &answer, 0).outcome, APPEND_OK);
     }
-    assert_true(failing.pwritev_calls < 30); /* not one for each of 120 */
+    assert_true(failing.pwritev_calls < 30); /* far fewer than the 120 batches */
     log_fixture_close(&leader);
     log_fixture_close(&follower);
     log_fixture_expect_same_files(&leader, &follower);
@@ -273,19 +273,20 @@ static void what_is_not_replicated_holds_everything_back(void **state)
     assert_int_equal(log_offsets(fixture.log).high_watermark, 2);
     assert_int_equal(log_offsets(fixture.log).last_stable, 0);
     log_set_high_watermark(fixture.log, 3);
-    assert_int_equal(log_offsets(fixture.log).last_stable, 0); /* its marker is not below */
+    /* the marker is not below the high watermark */
+    assert_int_equal(log_offsets(fixture.log).last_stable, 0);
     assert_int_equal(log_raise_start(fixture.log, 4, &start), PST_OUT_OF_RANGE);
     log_set_high_watermark(fixture.log, 100); /* never above the end */
     assert_int_equal(log_offsets(fixture.log).high_watermark, 4);
     assert_int_equal(log_offsets(fixture.log).last_stable, 4);
-    log_set_high_watermark(fixture.log, 1); /* never back */
+    log_set_high_watermark(fixture.log, 1); /* never backward */
     assert_int_equal(log_offsets(fixture.log).high_watermark, 4);
     fixture.config.retention_ms = 1;
     fixture.config.delete_expired = true;
     log_set_config(fixture.log, &fixture.config);
     manual_clock_advance_ms(&fixture.clock, 1000);
     log_fixture_append_in_txn(&fixture, 3);
-    assert_int_equal(log_retain(fixture.log), 0); /* three records are only here */
+    assert_int_equal(log_retain(fixture.log), 0); /* three records are not replicated yet */
     log_set_high_watermark(fixture.log, 7);
     assert_int_equal(log_retain(fixture.log), 1);
     log_fixture_free(&fixture);

@@ -1,4 +1,4 @@
-/* Which segments retention gives up. */
+/* Which segments retention deletes. */
 #include "broker/log/files/log_dir.h"
 #include "broker/log/log_internal.h"
 #include "common/os/logger.h"
@@ -17,7 +17,7 @@
 
 #define HOUR_MS INT64_C(3600000)
 
-/* A log of segments with one batch of one record each, as old as `ages_ms` says; returns the size of one. */
+/* Fills the log with one-record segments of the given ages. Returns the size of one segment. */
 static int64_t fill(struct log_fixture *fixture, const int64_t *ages_ms, unsigned count)
 {
     struct batch_spec spec = {.count = 1, .value_bytes = 1000, .timestamp_ms = FIXTURE_NOW_MS};
@@ -32,7 +32,7 @@ static int64_t fill(struct log_fixture *fixture, const int64_t *ages_ms, unsigne
         spec.timestamp_ms = FIXTURE_NOW_MS - ages_ms[i];
         log_fixture_append(fixture, &spec);
     }
-    workers_drain(fixture->workers); /* tests change the log behind the back of the jobs that seal segments */
+    workers_drain(fixture->workers); /* the tests change the log in ways that would race with the seal jobs */
     return size;
 }
 
@@ -74,7 +74,7 @@ static void what_goes_by_time_counts_toward_the_size(void **state)
         assert_int_equal(log_dir_deleted_bytes(dir, LOG_DELETED_BY_TIME), by_time * size);
         assert_int_equal(log_dir_deleted_bytes(dir, LOG_DELETED_BY_SIZE), (cases[i].start - by_time) * size);
         log_dir_close(dir);
-        assert_int_equal(log_retain(fixture.log), 0); /* once is enough */
+        assert_int_equal(log_retain(fixture.log), 0); /* a second pass deletes nothing */
         log_fixture_free(&fixture);
     }
 }
@@ -92,7 +92,7 @@ static void a_part_of_a_segment_too_much_is_not_too_much(void **state)
     log_fixture_free(&fixture);
 }
 
-/* What the logger says of one round; the segment was written so long ago. */
+/* Captures the log output of one retention pass over a segment that was written age_ms ago. */
 static void retain_and_listen(struct log_fixture *fixture, int64_t age_ms, char *to, size_t size)
 {
     struct timespec written = {.tv_sec = (FIXTURE_NOW_MS - age_ms) / 1000};
@@ -121,7 +121,7 @@ static void records_stamped_in_the_future_stay_and_the_log_says_so(void **state)
     fill(&fixture, ages_ms, 1);
     set_limits(&fixture, HOUR_MS, -1);
     retain_and_listen(&fixture, HOUR_MS / 2, said, sizeof said);
-    assert_string_equal(said, ""); /* it would still be here */
+    assert_string_equal(said, ""); /* the segment would not have expired yet anyway */
     retain_and_listen(&fixture, 2 * HOUR_MS, said, sizeof said);
     assert_non_null(strstr(said, "log.retention.future"));
     assert_non_null(strstr(said, fixture.log->segments[0]->path));

@@ -1,4 +1,4 @@
-/* Small files that were written at another time than the batches they speak of: a recovery believes the
+/* Indexes, snapshots and checkpoints that are older or newer than their batches. Recovery trusts the
  * batches. */
 #include "tests/support/log_fixture.h"
 #include "tests/support/temp_dir.h"
@@ -43,7 +43,7 @@ static uint32_t two_segments(struct log_fixture *fixture)
     return size;
 }
 
-/* The checkpoint was written when everything was on disk, and before the roll. */
+/* The checkpoint was written when everything was synced, but before the roll. */
 static void space_prepared_in_a_segment_that_ends_at_the_recovery_point_is_cut(void **state)
 {
     struct log_fixture fixture;
@@ -51,14 +51,15 @@ static void space_prepared_in_a_segment_that_ends_at_the_recovery_point_is_cut(v
 
     (void)state;
     assert_int_equal(truncate(file_of(&fixture, 0, ".log"), 100000), 0);
-    remove_file(&fixture, 6, ".snapshot"); /* what a seal writes last */
+    remove_file(&fixture, 6, ".snapshot"); /* a seal writes this file last */
     log_fixture_open(&fixture, false, 6);
     assert_int_equal(log_size_bytes(fixture.log), 3 * size);
     assert_int_equal(log_fixture_read_all(&fixture), 9);
     log_fixture_free(&fixture);
 }
 
-/* Stopped after the first batch, with indexes; the second never reached the disk, the next segment did. */
+/* A clean shutdown after the first batch wrote indexes. The second batch never reached the disk, but the
+ * next segment did. */
 static void indexes_of_an_earlier_stop_do_not_make_a_segment_whole(void **state)
 {
     struct log_fixture fixture;
@@ -99,7 +100,7 @@ static void a_transaction_index_above_the_recovery_point_is_written_anew(void **
     log_fixture_free(&fixture);
 }
 
-/* The log start has risen past the marker, and with it went the segment that had it. */
+/* The log start has passed the marker, and the marker's segment was deleted. */
 static void a_transaction_whose_end_is_gone_does_not_hold_readers_back(void **state)
 {
     static const char *const suffixes[] = {".log", ".index", ".timeindex"};

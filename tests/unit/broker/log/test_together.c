@@ -13,7 +13,7 @@
 
 #define CALL_MAX 40
 
-/* The next batches of a producer that is idempotent for some time, then is not, and so on. */
+/* Generates the batches of a producer that alternates between idempotent and plain. */
 struct source {
     int made;
     int32_t sequence;
@@ -120,7 +120,7 @@ static void one_that_is_refused_does_not_stop_the_others(void **state)
     log_fixture_free(&fixture);
 }
 
-/* All of them come again, in order, when there is space. */
+/* The producer resends all batches in order once there is space. */
 static void a_full_disk_refuses_them_all_and_a_retry_works(void **state)
 {
     struct log_append appends[3] = {{0}};

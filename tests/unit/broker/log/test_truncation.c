@@ -1,5 +1,5 @@
-/* Truncation under readers, flushes and errors.  What it leaves is compared with fresh logs, and after losses
- * of power, in tests/unit/sim/test_crash_follower.c. */
+/* Truncation during reads, flushes and errors. tests/unit/sim/test_crash_follower.c compares the result
+ * with fresh logs, also after power losses. */
 #include "broker/log/log_internal.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/manual_clock.h"
@@ -51,7 +51,7 @@ static void what_a_consumer_holds_outlives_a_truncation(void **state)
     log_set_high_watermark(fixture.log, 14);
     assert_int_equal(log_read(fixture.log, 0, 14, 1u << 20, true, &slice), PST_OK);
     before = bytes_of_slice(&slice);
-    /* a disk that is full: nothing has changed */
+    /* on a full disk nothing changes */
     failing.pwritev_errno = ENOSPC;
     assert_int_equal(log_truncate(fixture.log, 5), PST_NOSPACE);
     assert_int_equal(log_offsets(fixture.log).end, 20);
@@ -73,7 +73,7 @@ static void what_a_consumer_holds_outlives_a_truncation(void **state)
     log_fixture_free(&fixture);
 }
 
-/* Nobody but replicas has read what goes: nothing is copied, and nothing that stays is written again. */
+/* Only replicas have read the truncated records, so the kept bytes are not copied. */
 static void a_cut_above_the_high_watermark_writes_nothing_anew(void **state)
 {
     struct log_fixture fixture;
@@ -115,7 +115,7 @@ static void an_error_of_the_disk_takes_the_log_offline(void **state)
 /* ---- every operation fails once ---- */
 
 static struct {
-    int countdown; /* the operation that makes it 0 fails */
+    int countdown; /* the operation that brings this to 0 fails */
     int error;
 } faulty;
 
@@ -158,7 +158,8 @@ static int faulty_unlink(const char *path)
     return operation_fails() ? -1 : posix_files.unlink(path);
 }
 
-/* Some segments, an aborted transaction whose marker goes, and a consumer that holds all of it. */
+/* Creates some segments, an aborted transaction whose marker will be truncated, and a slice that holds all
+ * of it. */
 static struct log_slice fill_for_faults(struct log_fixture *fixture, struct file_ops *files)
 {
     struct log_slice slice;
@@ -203,7 +204,7 @@ static void whatever_fails_leaves_the_log_before_or_after(void **state)
         faulty.error = step % 2 == 0 ? EIO : ENOSPC;
         faulty.countdown = step / 2 + 1;
         status = log_truncate(fixture.log, 14); /* before the marker, in its segment */
-        workers_drain(fixture.workers);         /* a segment that was sealed may have met the failure */
+        workers_drain(fixture.workers);         /* a seal job may have hit the failure */
         failed = faulty.countdown <= 0;
         faulty.countdown = 0;
         if (log_is_offline(fixture.log))
@@ -263,7 +264,7 @@ static void whoever_waits_for_the_disk_hears_that_records_are_gone(void **state)
     log_fixture_free(&fixture);
 }
 
-/* ---- at the same time ---- */
+/* ---- concurrency ---- */
 
 struct busy {
     struct log_fixture fixture;
@@ -271,7 +272,7 @@ struct busy {
     _Atomic int64_t read_batches;
 };
 
-/* Every batch is whole, also while others are cut: only below the high watermark, as consumers do. */
+/* Reads below the high watermark, as consumers do. Every batch must be whole, even during truncations. */
 static void *consume(void *arg)
 {
     struct busy *busy = arg;
@@ -327,7 +328,8 @@ static void *look_after(void *arg)
     return NULL;
 }
 
-/* Offsets say what a batch holds: after a truncation the same ones come again, in another epoch. */
+/* A batch's content depends on its offset, so a truncated offset gets the same content again in another
+ * epoch. */
 static void replicate(struct log *log, int32_t epoch, int batches)
 {
     struct batch_spec spec = {.count = 2, .value_bytes = 300, .timestamp_ms = FIXTURE_NOW_MS};

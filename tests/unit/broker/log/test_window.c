@@ -1,4 +1,4 @@
-/* Appends through the window of a log: when it is mapped, how large it is, and when it is given back. */
+/* Appends through a log's window: when it is mapped, how large it is, and when it is released. */
 #include "broker/log/log_internal.h"
 #include "broker/log/window_budget.h"
 #include "broker/log/write.h"
@@ -28,7 +28,7 @@ static const struct batch_spec large = {.count = 4, .value_bytes = 60000, .times
 static const struct batch_spec middling = {.count = 4, .value_bytes = 15000, .timestamp_ms = FIXTURE_NOW_MS};
 static const struct batch_spec small = {.count = 4, .value_bytes = 200, .timestamp_ms = FIXTURE_NOW_MS};
 
-/* Whether the next append of this size lands in the mapped tail. */
+/* Whether the next append of this size goes into the mapped window. */
 static bool is_mapped(struct log_fixture *fixture, uint32_t size)
 {
     struct log *log = fixture->log;
@@ -40,7 +40,7 @@ static bool is_mapped(struct log_fixture *fixture, uint32_t size)
     return mapped;
 }
 
-/* Appends a few megabytes and waits for the window.  False: none came. */
+/* Appends a few megabytes and waits for the window. Returns false if none opens. */
 static bool heat(struct log_fixture *fixture)
 {
     for (int i = 0; i < HEAT_APPENDS; i++) {
@@ -94,7 +94,7 @@ static void expect_all_records(struct log_fixture *fixture)
     assert_int_equal(log_fixture_read_all(fixture), log_offsets(fixture->log).end);
 }
 
-/* *landed counts those that were copied into the mapped tail. */
+/* *mapped_count counts the batches that were copied into the window. */
 static struct log_append land(struct log_fixture *fixture, const uint8_t *bytes, uint32_t size,
                               unsigned *landed)
 {
@@ -128,7 +128,7 @@ static void both_landings_mixed_leave_the_bytes_of_written_ones_alone(void **sta
         struct log_append by_write = log_fixture_append_bytes(&written, bytes, size);
         struct log_append append = land(&mapped, bytes, size, &landed);
 
-        if (i % 4 == 0) /* the others race with the window's jobs */
+        if (i % 4 == 0) /* the other appends race with the window's jobs */
             workers_drain(mapped.workers);
         assert_int_equal(append.outcome, APPEND_OK);
         assert_int_equal(append.base_offset, by_write.base_offset);
@@ -171,7 +171,7 @@ static void a_kill_with_a_mapped_tail_leaves_a_log_that_recovers(void **state)
     end = log_offsets(fixture.log).end;
     bytes[100] ^= 1;
     assert_int_equal(land(&fixture, bytes, size, &landed).outcome, APPEND_CORRUPT);
-    assert_int_equal(landed, 2); /* or would have, the damaged one */
+    assert_int_equal(landed, 2); /* includes the damaged batch, which would have been mapped */
     log_fixture_crash_copy(&fixture, copy);
     running = fixture.log;
     fixture.log = NULL;
@@ -376,7 +376,7 @@ static void an_append_during_the_cut_is_not_cut_off(void **state)
     assert_true(log_append_blocks(fixture.log, COMPRESS_NONE));
     assert_int_equal(pthread_create(&appender, NULL, append_small, &fixture), 0);
     usleep(
-        100000); /* an append that does not wait gets ahead of the cut; a correct one passes without this */
+        100000); /* lets an append that does not wait overtake the trim; correct code passes without this */
     sem_post(&trim_may_end);
     pthread_join(appender, NULL);
     workers_drain(fixture.workers);
@@ -503,7 +503,7 @@ static void the_budget_follows_the_machine(void **state)
     for (int i = 0; i < 15; i++)
         assert_true(window_budget_open(WINDOW_BYTES_MIN));
     assert_false(window_budget_open(WINDOW_BYTES_MIN));
-    assert_true(window_budget_open(WINDOW_BYTES_MAX)); /* slow logs leave a place for a busy one */
+    assert_true(window_budget_open(WINDOW_BYTES_MAX)); /* slow logs leave a slot for a busy one */
     window_budget_close(WINDOW_BYTES_MAX);
     for (int i = 0; i < 15; i++)
         window_budget_close(WINDOW_BYTES_MIN);

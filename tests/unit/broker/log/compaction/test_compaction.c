@@ -1,8 +1,8 @@
-/* What a compaction keeps, drops and leaves behind when it is interrupted.
+/* What compaction keeps and drops, and what it leaves when it is interrupted.
  *
- * Logs are written down as text: "0:a=1 1:b 2:c=" is a record with key a and value 1 at offset 0, a tombstone
- * of b, an empty value of c.  Batches are shown as "[first-last]" in front of their records, with "h" when
- * they have a delete horizon and "!" for a control batch. */
+ * Logs are written as text. In "0:a=1 1:b 2:c=", offset 0 has key a and value 1, offset 1 is a tombstone
+ * for b, and offset 2 is an empty value for c. "[first-last]" precedes a batch's records, with "h" for a
+ * delete horizon and "!" for a control batch. */
 #include "broker/log/compaction/compaction.h"
 #include "tests/support/manual_clock.h"
 
@@ -49,7 +49,7 @@ struct producer {
     bool transactional;
 };
 
-/* One batch of records written as "a=1 b c=". */
+/* Appends one batch of records, written as "a=1 b c=". */
 static void put_from(struct log_fixture *fixture, struct producer *producer, enum compress_codec codec,
                      const char *text)
 {
@@ -142,7 +142,7 @@ static void show_batch(const uint8_t *bytes, const struct record_batch_info *inf
     record_walker_close(walker);
 }
 
-/* Everything that log_read serves, as text; free it. */
+/* Returns everything that log_read serves, as a malloc'ed string. */
 static char *show(struct log_fixture *fixture, bool batches)
 {
     struct log_offsets offsets = log_offsets(fixture->log);
@@ -198,7 +198,7 @@ static void compact(struct log_fixture *fixture)
     assert_int_equal(compact_with(fixture, &usual), PST_OK);
 }
 
-/* ---- what stays ---- */
+/* ---- what is kept ---- */
 
 static void of_every_key_the_newest_record_stays_where_it_was(void **state)
 {
@@ -212,7 +212,7 @@ static void of_every_key_the_newest_record_stays_where_it_was(void **state)
         roll(&fixture);
         put_from(&fixture, NULL, codec, "b=2 b=3");
         roll(&fixture);
-        put_from(&fixture, NULL, codec, "a=9 c=9"); /* active: never looked at */
+        put_from(&fixture, NULL, codec, "a=9 c=9"); /* the active segment is never compacted */
         compact(&fixture);
         assert_int_equal(log_cleaned_offset(fixture.log), 7);
         for (int restart = 0; restart < 3; restart++) {
@@ -244,7 +244,7 @@ static void a_tombstone_goes_when_its_time_has_passed(void **state)
     expect(&fixture, "[0-1]1:b=1 [2-2h]2:a ");
     manual_clock_advance_ms(&fixture.clock, 1);
     compact(&fixture);
-    expect(&fixture, "[0-1]1:b=1 [2-2]"); /* the end of the round says where the log goes on */
+    expect(&fixture, "[0-1]1:b=1 [2-2]"); /* the round's last batch shows where the log continues */
     put(&fixture, "c=1");
     roll(&fixture);
     compact(&fixture);
@@ -267,16 +267,17 @@ static void aborted_records_go_at_once_and_markers_when_nothing_needs_them(void 
     put(&fixture, "d=1");
     put_marker(&fixture, &good, true);
     put_marker(&fixture, &bad, false);
-    put_from(&fixture, &bad, COMPRESS_NONE, "c=8"); /* so that earlier batches do not say its last sequence */
+    /* so that no earlier batch holds the producer's last sequence */
+    put_from(&fixture, &bad, COMPRESS_NONE, "c=8");
     put_marker(&fixture, &bad, true);
     put_from(&fixture, &good, COMPRESS_NONE, "e=8");
     put_marker(&fixture, &good, true);
     roll(&fixture);
     compact(&fixture);
-    /* the marker at 6 stays while it is young, 5 while there is data of its transaction */
+    /* the marker at 6 stays until its delete horizon, and that at 5 while its transaction has data */
     expect(&fixture, "[0-1]0:a=1 1:b=1 [4-4]4:d=1 [5-5!][6-6!][7-7]7:c=8 [8-8!][9-9]9:e=8 [10-10!]");
     assert_int_equal(log_aborted_txns(fixture.log, 0, 11, &txns, &count), PST_OK);
-    assert_int_equal(count, 1); /* its marker was seen after data: listed once more */
+    assert_int_equal(count, 1); /* its marker followed data in this round, so it is still listed */
     free(txns);
     compact(&fixture);
     expect(&fixture, "[0-1]0:a=1 1:b=1 [4-4]4:d=1 [5-5!][6-6h!][7-7]7:c=8 [8-8!][9-9]9:e=8 [10-10!]");
@@ -288,7 +289,7 @@ static void aborted_records_go_at_once_and_markers_when_nothing_needs_them(void 
     log_fixture_free(&fixture);
 }
 
-/* More than one search for them may find. */
+/* More than a single search of the transaction index returns. */
 static void any_number_of_transactions_may_have_been_aborted(void **state)
 {
     struct producer bad = {.id = 22, .transactional = true};
@@ -346,7 +347,7 @@ static void an_active_producer_keeps_its_last_batch_if_empty(void **state)
     log_fixture_open(&fixture, false, 0);
     put_from(&fixture, &producer, COMPRESS_NONE, "c=1"); /* sequence 3: a gap would be refused */
     manual_clock_advance_ms(&fixture.clock, 2 * DAY_MS);
-    log_retain(fixture.log); /* forgets the producer */
+    log_retain(fixture.log); /* expires the producer */
     roll(&fixture);
     compact(&fixture);
     expect(&fixture, "[3-4]3:a=4 4:b=1 [5-5]5:c=1 ");
@@ -418,7 +419,7 @@ static void the_lags_and_the_ratio_decide_when(void **state)
     log_fixture_free(&fixture);
 }
 
-/* ---- what goes on meanwhile ---- */
+/* ---- concurrent activity ---- */
 
 static void a_slice_in_flight_keeps_the_old_segment(void **state)
 {
@@ -518,7 +519,7 @@ static void a_segment_that_was_removed_is_damage_like_any_other(void **state)
     log_close_files(fixture.log, UINT64_MAX, UINT_MAX);
     assert_int_equal(unlink(path_in(fixture.path, "00000000000000000000.log")), 0);
     assert_int_equal(compact_with(&fixture, &usual),
-                     PST_CORRUPT); /* else the cleaner tries nothing but this */
+                     PST_CORRUPT); /* otherwise the cleaner would retry this log forever */
     assert_false(log_is_offline(fixture.log));
     log_fixture_free(&fixture);
 }
@@ -531,7 +532,7 @@ static int no_room_for_the_last_name(const char *from, const char *to)
     return -1;
 }
 
-/* What has its new name already must not pass for the old segment's at the next start. */
+/* The next start must not mistake the already renamed files for the old segment's. */
 static void a_swap_that_could_not_begin_leaves_nothing(void **state)
 {
     struct file_ops files = failing_files;
@@ -577,8 +578,7 @@ static void a_full_disk_changes_nothing(void **state)
 
 /* ---- every state a crash may leave ---- */
 
-/* Counts the steps that change names; at `stop_at` the rest fails: what is on disk then is what a kill
- * leaves. */
+/* Counts renames and unlinks. From `stop_at` on they fail, which leaves the disk as a kill would. */
 static struct {
     int steps;
     int stop_at;
@@ -662,7 +662,7 @@ static void leftovers_of_kafka_are_finished_or_undone(void **state)
     bytes = file_get(path_in(fixture.path, "00000000000000000000.log"), &length);
     file_put(path_in(fixture.path, "00000000000000000000.log.swap"), bytes + length / 2, length / 2);
     file_put(path_in(fixture.path, "00000000000000000000.index.cleaned"), "",
-             0); /* not all of it was ready */
+             0); /* the swap was incomplete */
     file_put(path_in(fixture.path, "00000000000000000000.timeindex.deleted"), "x", 1);
     log_fixture_open(&fixture, false, 0);
     expect(&fixture, "0:a=1 1:b=1 2:a=2 3:b=2 ");

@@ -1,4 +1,4 @@
-/* The text files of a log directory: offset checkpoints, the clean-stop marker, partition.metadata,
+/* The text files of a log directory: offset checkpoints, the clean-shutdown marker, partition.metadata and
  * meta.properties. */
 #include "broker/log/files/checkpoint.h"
 #include "broker/log/files/meta_properties.h"

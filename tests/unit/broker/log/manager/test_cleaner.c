@@ -1,4 +1,4 @@
-/* Which logs are compacted when, and what becomes of one that cannot be. */
+/* Which logs the cleaner compacts when, and how it handles an uncleanable log. */
 #include "broker/log/manager/cleaner.h"
 #include "tests/support/manual_clock.h"
 
@@ -127,7 +127,7 @@ static void a_log_that_cannot_be_compacted_does_not_stop_the_others(void **state
     assert_true(cleaner_count(manager, &counts));
     assert_int_equal(counts.failed, 1);
     assert_int_equal(counts.waiting, 0);
-    assert_int_equal(counts.oldest_ms, 2000); /* the bad one has asked since the first look */
+    assert_int_equal(counts.oldest_ms, 2000); /* the bad log has been waiting since the first check */
     assert_int_equal(counts.written_bytes,
                      log_size_bytes(log) / 2); /* the other half is the active segment */
     assert_true(counts.read_bytes >= 4 * counts.written_bytes);
@@ -145,7 +145,7 @@ static void deleting_or_stopping_does_not_wait_for_a_slow_compaction(void **stat
 
     (void)state;
     log_fixture_init(&fixture);
-    manager = start(&fixture, 1); /* a byte a second, by a clock that stands still */
+    manager = start(&fixture, 1); /* one byte per second, on a stopped clock */
     log = open_log(&fixture, manager, "a");
     fill(&fixture, log, 5);
     fill(&fixture, open_log(&fixture, manager, "b"), 5);

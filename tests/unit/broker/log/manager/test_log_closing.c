@@ -1,4 +1,4 @@
-/* The end of many partitions at once. */
+/* Closing many partitions at once. */
 #include "broker/log/files/checkpoint.h"
 #include "broker/log/manager/log_manager.h"
 #include "tests/support/log_fixture.h"
@@ -19,7 +19,7 @@
 static const struct uuid topic_id = {{7}};
 static const struct batch_spec three = {.count = 3, .value_bytes = 100, .timestamp_ms = FIXTURE_NOW_MS};
 
-/* What syncs whole file systems here. */
+/* A stub for syncfs. */
 static int sync_calls;
 static int sync_fails_from; /* with sync_errno */
 static int sync_errno;
@@ -50,7 +50,7 @@ static struct log_manager *begin(struct log_fixture *fixture)
     return manager;
 }
 
-/* Appends to all and ends; returns how many files were synced by themselves. */
+/* Appends to all logs and closes the manager. Returns how many files were synced individually. */
 static int write_and_close(struct log_fixture *fixture, enum pst_status expected)
 {
     struct log_manager *manager;

@@ -1,4 +1,4 @@
-/* More partitions than files may be open: which are closed, when, and that nothing is lost with them. */
+/* More partitions than the limit on open files: which files are closed when, and that no data is lost. */
 #include "broker/log/files/open_files.h"
 #include "broker/log/manager/log_manager.h"
 #include "tests/support/log_fixture.h"
@@ -22,7 +22,7 @@
 static const struct uuid topic_id = {{7}};
 static const struct batch_spec three = {.count = 3, .value_bytes = 100, .timestamp_ms = FIXTURE_NOW_MS};
 
-/* What syncs whole file systems here.  An error is told once. */
+/* A stub for syncfs, which reports an error only once. */
 static int sync_calls;
 static int sync_errno;
 
@@ -59,7 +59,7 @@ static struct log_manager *begin(struct log_fixture *fixture)
     return manager;
 }
 
-/* As a Produce request does. */
+/* Appends as a Produce request does. */
 static void append(struct log_fixture *fixture, struct log_manager *manager, int32_t partition)
 {
     fixture->log = log_manager_find(manager, TOPIC, partition);
@@ -91,7 +91,7 @@ static void many_writers_share_a_sync(void **state)
         for (int32_t i = 0; i < PARTITIONS; i++) {
             append(&fixture, manager, i);
             assert_true(open_files_count() <= FILES_MAX + 1);
-            /* whoever comes next to the same partition does not wait */
+            /* the next append to the same partition does not block */
             assert_false(log_append_blocks(log_manager_find(manager, TOPIC, i), COMPRESS_NONE));
         }
     assert_int_equal(failing.fdatasync_calls, 0);

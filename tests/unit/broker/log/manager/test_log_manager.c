@@ -1,4 +1,4 @@
-/* Where new partitions go, and that deleted ones are gone. */
+/* The placement of new partitions, and the removal of deleted ones. */
 #include "broker/log/files/checkpoint.h"
 #include "broker/log/manager/log_manager.h"
 #include "tests/support/log_fixture.h"
@@ -133,7 +133,7 @@ static struct log_manager *open_again(const struct log_fixture *fixture, const c
     return manager;
 }
 
-/* The controllers take the broker's word for it that nothing is missing. */
+/* The controllers take a reported broker epoch as proof that no records are missing. */
 static void only_a_clean_stop_of_all_directories_tells_the_broker_epoch(void **state)
 {
     struct log_fixture fixture;
@@ -171,7 +171,7 @@ static void only_a_clean_stop_of_all_directories_tells_the_broker_epoch(void **s
     temp_dir_remove(other);
 }
 
-/* Ends a start before any log was opened, as one does to whom no controller answers. */
+/* Ends a start before any log is opened, as when no controller responds. */
 static void fail_to_start(struct log_fixture *fixture, int64_t broker_epoch)
 {
     struct log_manager *manager = quiet_manager_new(fixture, (const char *const[]){fixture->root}, 1, NULL);
@@ -252,7 +252,7 @@ static void a_new_directory_joins_the_cluster_that_is_there(void **state)
         assert_int_equal(log_manager_new(&settings, &manager, &text), PST_OK);
         assert_string_equal(log_manager_cluster_id(manager), "theirs");
         assert_int_equal(log_manager_close(manager), PST_OK);
-        id = "another"; /* not asked again */
+        id = "another"; /* ignored: the directory has an id now */
         assert_int_equal(log_manager_new(&settings, &manager, &text), PST_OK);
         assert_string_equal(log_manager_cluster_id(manager), "theirs");
         assert_int_equal(log_manager_close(manager), PST_OK);
@@ -269,7 +269,7 @@ static enum log_resolution resolve_any(void *arg, const struct log_identity *ide
     return LOG_RESOLVED;
 }
 
-/* A later start would take records for replicated that have come since. */
+/* Otherwise a later start would count records appended since as replicated. */
 static void a_high_watermark_above_the_log_is_corrected_before_anything_is_served(void **state)
 {
     static const char too_high[] = "0\n1\ncut 0 1000\n";
@@ -287,7 +287,7 @@ static void a_high_watermark_above_the_log_is_corrected_before_anything_is_serve
     fixture.log = log_manager_find(manager, str_of("cut"), 0);
     log_fixture_append(&fixture, &(struct batch_spec){.count = 3, .timestamp_ms = FIXTURE_NOW_MS});
     assert_int_equal(log_offsets(fixture.log).high_watermark,
-                     0); /* nobody has said that replicas have them */
+                     0); /* the records are not known to be replicated */
     log_set_high_watermark(fixture.log, 2);
     fixture.log = NULL;
     assert_int_equal(log_manager_close(manager), PST_OK);

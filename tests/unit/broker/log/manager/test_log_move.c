@@ -1,5 +1,4 @@
-/* A log moves to another directory while it is appended to; whatever interrupts it, one whole copy remains.
- */
+/* Moving a log to another directory during appends. One complete copy remains after any interruption. */
 #include "broker/log/manager/log_move.h"
 
 #include "broker/log/manager/log_manager_internal.h"
@@ -106,7 +105,7 @@ static void what_is_appended_meanwhile_moves_along(void **state)
     assert_int_equal(log_move_copied_offset(move), two.records);
     append(&two, log, 5);
     assert_int_equal(log_move_finish(move, &topic_id, 0, &log, &text), PST_OK);
-    expect_all(&two, before); /* it can be read, and takes no appends */
+    expect_all(&two, before); /* the old log serves reads but refuses appends */
     assert_int_equal(outcome_of_append(&two, before), APPEND_MOVING);
     log_move_leave(move);
     log_move_free(move, false);
@@ -153,7 +152,7 @@ static void a_stopped_move_leaves_a_copy_for_the_next_start(void **state)
 
 /* ---- every state a crash may leave ---- */
 
-/* Counts the renames; from `stop_at` on they fail: what is on disk then is what a kill leaves. */
+/* Counts the renames. From `stop_at` on they fail, which leaves the disk as a kill would. */
 static int renames;
 static int stop_at;
 
@@ -170,7 +169,8 @@ static enum log_resolution resolve(void *arg, const struct log_identity *identit
     if (!str_equal(identity->topic, TOPIC))
         return LOG_UNKNOWN;
     *ret = (struct log_known){.topic_id = topic_id,
-                              .directory = log_dir_id(log_manager_dir(two->manager, 1)), /* told before */
+                              /* the metadata already names the destination */
+                              .directory = log_dir_id(log_manager_dir(two->manager, 1)),
                               .config = two->fixture.config};
     return LOG_RESOLVED;
 }
@@ -198,7 +198,7 @@ static void a_crash_at_the_switch_leaves_one_whole_log(void **state)
         renames = 0;
         two.manager->env.files = &files;
         status = log_move_finish(move, &topic_id, 0, &log, &text);
-        append(&two, log, 1); /* where it is now, or where it stays */
+        append(&two, log, 1); /* in the new directory, or in the old one after a failure */
         if (status == PST_OK)
             log_move_leave(move);
         done = renames <= stop_at;
@@ -223,7 +223,7 @@ static void a_crash_at_the_switch_leaves_one_whole_log(void **state)
     assert_true(stop_at >= 2);
 }
 
-/* What it had copied may be gone, and other records in its place. */
+/* The copy may hold truncated records whose offsets have been reused. */
 static void a_truncation_lets_the_copy_begin_again(void **state)
 {
     struct two_dirs two;
@@ -242,10 +242,11 @@ static void a_truncation_lets_the_copy_begin_again(void **state)
     log_move_leave(move);
     log_move_free(move, false);
     expect_all(&two, log);
-    assert_int_equal(outcome_of_append(&two, log), APPEND_STALE_LEADER); /* led under an epoch, as before */
+    /* the moved log keeps its leader epoch */
+    assert_int_equal(outcome_of_append(&two, log), APPEND_STALE_LEADER);
     assert_int_equal(log_move_new(two.manager, log, 0, &move), PST_OK);
     assert_int_equal(log_move_copy(move, NULL, NULL), PST_OK);
-    assert_int_equal(log_truncate(log, 50), PST_OK); /* too late: the move fails, and the log goes on */
+    assert_int_equal(log_truncate(log, 50), PST_OK); /* too late: the move fails, and the log continues */
     two.records = 50;
     assert_int_equal(log_move_finish(move, &topic_id, 0, &log, &text), PST_AGAIN);
     log_move_free(move, false);
