@@ -56,16 +56,18 @@ static bool check_producer(struct log *log, struct append_batch *batch)
         return false;
     case PRODUCER_OUT_OF_ORDER_SEQUENCE:
         append_refuse(append, APPEND_OUT_OF_ORDER_SEQUENCE,
-                      "the sequence does not follow the producer's last batch");
+                      "the sequence number does not follow the producer's last batch");
         return false;
     case PRODUCER_INVALID_EPOCH:
-        append_refuse(append, APPEND_INVALID_PRODUCER_EPOCH, "the producer id is used under a newer epoch");
+        append_refuse(append, APPEND_INVALID_PRODUCER_EPOCH, "the producer id has a newer epoch");
         return false;
     case PRODUCER_COORDINATOR_FENCED:
-        append_refuse(append, APPEND_COORDINATOR_FENCED, "the marker is of a former transaction coordinator");
+        append_refuse(append, APPEND_COORDINATOR_FENCED,
+                      "the marker is from an earlier transaction coordinator");
         return false;
     case PRODUCER_INVALID_TXN_STATE:
-        append_refuse(append, APPEND_INVALID_TXN_STATE, "the batch does not fit the producer's transaction");
+        append_refuse(append, APPEND_INVALID_TXN_STATE,
+                      "the batch is not valid in the producer's transaction state");
         return false;
     case PRODUCER_NOMEM:
         break;
@@ -123,7 +125,7 @@ static void fail_write(struct log *log, struct log_append *append, enum pst_stat
         return;
     }
     log_fail(log, "append", status);
-    append_refuse(append, APPEND_OFFLINE, "the log directory is offline after an input/output error");
+    append_refuse(append, APPEND_OFFLINE, "the log directory is offline after an I/O error");
 }
 
 static void update_producers(struct log *log, struct segment *segment, const struct append_batch *batch)
@@ -262,7 +264,7 @@ static bool make_segment_room(struct log *log, struct append_batch *batch, int64
     enum pst_status status;
 
     if (append->origin == APPEND_FROM_CLIENT && log->dir != NULL && log_dir_is_full(log->dir)) {
-        append_refuse(append, APPEND_NO_SPACE, "the log directory has come down to its reserve");
+        append_refuse(append, APPEND_NO_SPACE, "the log directory is full: only its reserved space is left");
         return false;
     }
     status = append_make_room(log, &batch->info, base_offset);
@@ -285,10 +287,10 @@ static bool check_state(struct log *log, struct append_batch *batch)
     if (log->paused || log->cutting || log->gap_sealing) {
         append_refuse(append, APPEND_MOVING, NULL);
     } else if (log->offline || log->deleted) {
-        append_refuse(append, APPEND_OFFLINE, "the log directory is offline after an input/output error");
+        append_refuse(append, APPEND_OFFLINE, "the log directory is offline after an I/O error");
     } else if (log->role == LOG_FOLLOWS ||
                (log->role == LOG_LEADS && append->leader_epoch != log->lead_epoch)) {
-        append_refuse(append, APPEND_STALE_LEADER, "the partition has another leader, or a new epoch");
+        append_refuse(append, APPEND_STALE_LEADER, "the partition has another leader or a new leader epoch");
     } else if (append->leader_epoch >= 0 && append->leader_epoch < epoch_cache_latest(log->epochs)) {
         /* Recovery would truncate a batch whose leader epoch falls. */
         append_refuse(append, APPEND_STALE_LEADER, "the log already has a later leader epoch");

@@ -52,14 +52,14 @@ static bool check_header(const struct log_config *config, struct log_append *app
     if (status == PST_UNSUPPORTED) {
         append_refuse(append, APPEND_INVALID_RECORD, "only batches of magic 2 are accepted");
     } else if (status != PST_OK || info->size_bytes != append->size_bytes) {
-        append_refuse(append, APPEND_CORRUPT, "the batch length does not fit");
+        append_refuse(append, APPEND_CORRUPT, "the length in the batch header does not match its size");
     } else if (append->origin == APPEND_FROM_CLIENT && info->base_offset != 0) {
         append_refuse(append, APPEND_INVALID_RECORD, "the base offset of a produced batch must be 0");
     } else if (append->origin == APPEND_FROM_CLIENT &&
                (int64_t)info->size_bytes > config->max_message_bytes) {
         append_refuse(append, APPEND_TOO_LARGE, "the batch is larger than max.message.bytes");
     } else if (!record_batch_crc_fits(append->bytes, append->size_bytes)) {
-        append_refuse(append, APPEND_CORRUPT, "the CRC of the batch does not fit");
+        append_refuse(append, APPEND_CORRUPT, "the CRC of the batch does not match");
     } else {
         return true;
     }
@@ -71,7 +71,7 @@ static bool check_batch(struct log_append *append, const struct record_batch_inf
 {
     if (info->record_count <= 0 || info->last_offset_delta < 0 ||
         info->record_count - 1 != info->last_offset_delta)
-        append_refuse(append, APPEND_INVALID_RECORD, "the record count does not fit the last offset delta");
+        append_refuse(append, APPEND_INVALID_RECORD, "the record count does not match the last offset delta");
     else if (append->origin == APPEND_FROM_CLIENT && (info->attributes & RECORD_BATCH_CONTROL) != 0)
         append_refuse(append, APPEND_INVALID_RECORD, "clients may not write control batches");
     else if (append->origin == APPEND_FROM_CLIENT && info->producer_id >= 0 && info->base_sequence < 0)
@@ -108,12 +108,12 @@ static bool check_batch_records(const struct log *log, const struct log_config *
     if (status == PST_NOMEM)
         append_refuse(append, APPEND_NOMEM, NULL);
     else if (status == PST_FULL)
-        append_refuse(append, APPEND_TOO_LARGE, "the batch inflates to more than the broker accepts");
+        append_refuse(append, APPEND_TOO_LARGE, "the decompressed batch is larger than the broker accepts");
     else if (status != PST_OK)
         append_refuse(append, APPEND_INVALID_RECORD, "the records of the batch are malformed");
     else if (config->compact && survey.first_null_key >= 0)
         refuse_records(append, APPEND_INVALID_RECORD, earliest, latest,
-                       "a compacted topic takes no records without a key");
+                       "a compacted topic does not accept records without a key");
     else if ((info->attributes & RECORD_BATCH_LOG_APPEND_TIME) != 0 && config->log_append_time)
         append_refuse(append, APPEND_INVALID_TIMESTAMP,
                       "producers may not send batches with timestamp type LogAppendTime");

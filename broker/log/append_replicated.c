@@ -63,12 +63,12 @@ static size_t check_received(struct log_replicated *append, int64_t end_offset, 
         else if (info.leader_epoch > append->leader_epoch)
             break; /* the sender has truncated and changed leaders since the request */
         else if (!record_batch_crc_fits(rest.at, info.size_bytes))
-            refuse_replicated(append, APPEND_CORRUPT, "the CRC of the batch does not fit");
+            refuse_replicated(append, APPEND_CORRUPT, "the CRC of the batch does not match");
         else if (info.base_offset < next_offset || info.last_offset < info.base_offset ||
                  info.last_offset == INT64_MAX)
-            refuse_replicated(append, APPEND_INVALID_RECORD, "the offsets of the batches do not rise");
+            refuse_replicated(append, APPEND_INVALID_RECORD, "the offsets of the batches do not increase");
         else if (info.leader_epoch >= 0 && info.leader_epoch < epoch)
-            refuse_replicated(append, APPEND_INVALID_RECORD, "the leader epochs of the batches fall");
+            refuse_replicated(append, APPEND_INVALID_RECORD, "the leader epochs of the batches decrease");
         if (append->outcome != APPEND_OK)
             break;
         jumped = info.base_offset > end_offset || (latest_epoch >= 0 && info.leader_epoch > latest_epoch)
@@ -94,7 +94,7 @@ static void fail_replicated(struct log *log, struct log_replicated *append, enum
         refuse_replicated(append, APPEND_NOMEM, NULL);
     } else {
         log_fail(log, "append", status);
-        refuse_replicated(append, APPEND_OFFLINE, "the log directory is offline after an input/output error");
+        refuse_replicated(append, APPEND_OFFLINE, "the log directory is offline after an I/O error");
     }
 }
 
@@ -174,7 +174,7 @@ static bool follows_end(struct log *log, struct log_replicated *append, const st
     if (log->paused || log->cutting) {
         refuse_replicated(append, APPEND_MOVING, NULL);
     } else if (log->offline || log->deleted) {
-        refuse_replicated(append, APPEND_OFFLINE, "the log directory is offline after an input/output error");
+        refuse_replicated(append, APPEND_OFFLINE, "the log directory is offline after an I/O error");
     } else if (first->base_offset < log->end_offset) {
         refuse_replicated(append, APPEND_INVALID_RECORD, "the batches do not follow the end of the log");
     } else if (first->leader_epoch >= 0 && first->leader_epoch < epoch_cache_latest(log->epochs)) {

@@ -181,8 +181,8 @@ static enum pst_status settle_directory(const struct log *log, const struct log_
 
         uuid_format(&opening->topic_id, ours);
         uuid_format(&topic_id, theirs);
-        if (asprintf(ret_text, "%s/partition.metadata holds topic id %s, the metadata says %s", log->path,
-                     theirs, ours) < 0)
+        if (asprintf(ret_text, "%s/partition.metadata has topic id %s, but the cluster metadata has %s",
+                     log->path, theirs, ours) < 0)
             *ret_text = NULL;
         return PST_EXISTS;
     }
@@ -416,7 +416,7 @@ void log_discard_file(struct log *log, int64_t base_offset, const char *suffix)
     } else if (errno == ENOSPC) {
         log->env.files->unlink(from);
     } else if (errno != ENOENT) {
-        log_fail(log, "setting a file aside", pst_status_of_errno(errno));
+        log_fail(log, "renaming a file for deletion", pst_status_of_errno(errno));
     }
     free(from);
     free(to);

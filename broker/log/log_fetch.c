@@ -49,7 +49,7 @@ static enum pst_status find_in(struct log *log, const struct segment *segment, i
 
     if (status == PST_NOT_FOUND || status == PST_CORRUPT) {
         LOG_ERROR("log.damaged", "file=%s reason=\"its index of aborted transactions is %s\"", segment->path,
-                  status == PST_CORRUPT ? "damaged" : "not there any more");
+                  status == PST_CORRUPT ? "damaged" : "missing");
         return PST_CORRUPT;
     }
     if (status == PST_IO || status == PST_DENIED) {

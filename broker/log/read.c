@@ -338,7 +338,7 @@ enum pst_status log_load_indexes(struct log *log, struct segment *segment)
  * lost. */
 static void note_missing(struct log *log, struct segment *segment)
 {
-    LOG_ERROR("log.damaged", "file=%s reason=\"it is not there any more\"", segment->path);
+    LOG_ERROR("log.damaged", "file=%s reason=\"the file is missing\"", segment->path);
     pthread_mutex_lock(&log->state_lock);
     segment->missing = true;
     pthread_mutex_unlock(&log->state_lock);

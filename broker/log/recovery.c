@@ -327,7 +327,7 @@ static char *refusal(const struct segment *segment)
     return asprintf(&text,
                     "%s holds messages of format 0 or 1 (before Kafka 0.11), which Penstock does not read. "
                     "The file is "
-                    "sound and unchanged: start Apache Kafka on this directory, and copy the topic with "
+                    "intact and unchanged: start Apache Kafka on this directory, and copy the topic with "
                     "MirrorMaker or "
                     "remove the old records with kafka-delete-records",
                     segment->path) < 0

@@ -90,7 +90,7 @@ static int64_t first_unexpired(struct log *log, int64_t retention_ms, int64_t no
             if (segment_claims_future(segment, newest_ms, now_ms, retention_ms))
                 LOG_WARN("log.retention.future",
                          "file=%s timestamp_ms=%" PRId64
-                         " reason=\"records stamped in the future do not expire before that time\"",
+                         " reason=\"records with timestamps in the future do not expire before that time\"",
                          segment->path, newest_ms);
             segment_unref(segment);
             return offset;

@@ -19,7 +19,7 @@ int64_t log_lead(struct log *log, int32_t epoch)
     pthread_mutex_unlock(&log->append_lock);
     if (status != PST_OK) /* the first append in this epoch records it, or is refused */
         LOG_WARN("log.epoch.unnoted", "path=%s epoch=%" PRId32 " reason=\"%s\"", log->path, epoch,
-                 status == PST_EXISTS ? "the log has records of a later one" : pst_status_text(status));
+                 status == PST_EXISTS ? "the log has records of a later epoch" : pst_status_text(status));
     return end;
 }
 

@@ -120,7 +120,7 @@ enum pst_status log_swap_in(struct log *log, struct segment **sources, unsigned 
     segment_unref(cleaned);
     if (!begun && status != PST_IO)
         return status;
-    log_fail(log, "putting a compacted segment in place", status);
+    log_fail(log, "swapping in a compacted segment", status);
     return PST_OFFLINE;
 }
 

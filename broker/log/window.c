@@ -311,7 +311,7 @@ static void trim_active(struct log *log)
     if (status == PST_EOF)
         fail_if_truncated_outside(log, cuts);
     else if (status == PST_IO)
-        log_fail(log, "cutting a segment to its last batch", status);
+        log_fail(log, "trimming a segment to its last batch", status);
 }
 
 static void close_and_trim_job(struct worker_job *job)

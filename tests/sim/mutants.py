@@ -22,7 +22,8 @@ REPLICATION_MISTAKES = {
     "the high watermark moves below min.insync.replicas": (
         "replication->role != REPLICA_LEADS || replication_lacks_replicas(replication)", "replication->role != REPLICA_LEADS"),
     "a follower below the epoch start may join the ISR": ("follower->end_offset >= replication->epoch_start &&", ""),
-    "a follower below the high watermark may join the ISR": ("!follower->in_sync && follower->end_offset >= replication->high_watermark &&", "!follower->in_sync &&"),
+    "a follower below the high watermark may join the ISR": (
+        "!follower->in_sync && follower->end_offset >= replication->high_watermark &&", "!follower->in_sync &&"),
     "a new incarnation joins the ISR with the previous one's offset": (
         "follower->proposed_epoch = follower->broker_epoch;", "follower->proposed_epoch = -1;"),
     "old metadata takes back a proposal": (

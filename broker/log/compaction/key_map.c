@@ -11,7 +11,7 @@ struct slot {
     struct hash128 hash;
     int64_t end_offset; /* offset + 1; 0: the slot is free */
 };
-static_assert(sizeof(struct slot) == KEY_MAP_SLOT_BYTES, "what the buffer size is divided by");
+static_assert(sizeof(struct slot) == KEY_MAP_SLOT_BYTES, "the buffer size is divided by this");
 
 struct key_map {
     uint64_t seed[2];

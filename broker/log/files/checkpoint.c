@@ -186,7 +186,7 @@ static enum pst_status parse_checkpoint_entries(struct offset_checkpoint *checkp
         enum pst_status status;
 
         if (!text_line_next(&rest, &line)) {
-            *ret_reason = "fewer entries than counted";
+            *ret_reason = "fewer entries than the count in line 2";
             return PST_CORRUPT;
         }
         status = parse_line(checkpoint, line, ret_reason);
@@ -195,7 +195,7 @@ static enum pst_status parse_checkpoint_entries(struct offset_checkpoint *checkp
     }
     while (text_line_next(&rest, &line)) {
         if (text_word_next(&line, &more)) {
-            *ret_reason = "more entries than counted";
+            *ret_reason = "more entries than the count in line 2";
             return PST_CORRUPT;
         }
     }

@@ -59,18 +59,18 @@ static const char *parse_epochs(struct epoch_cache *cache, struct str rest, unsi
         int64_t epoch, offset;
 
         if (!text_line_next(&rest, &line))
-            return "fewer entries than counted";
+            return "fewer entries than the count in line 2";
         if (!text_number_next(&line, 0, INT32_MAX, &epoch) ||
             !text_number_next(&line, 0, INT64_MAX, &offset) || text_word_next(&line, &more))
             return "an entry is not \"<epoch> <offset>\"";
         if (i > 0 && (epoch <= cache->entries[i - 1].epoch || offset <= cache->entries[i - 1].start_offset))
-            return "entries do not rise";
+            return "the entries are not in increasing order";
         cache->entries[i] = (struct epoch_entry){(int32_t)epoch, offset};
         cache->count = i + 1;
     }
     while (text_line_next(&rest, &line))
         if (text_word_next(&line, &more))
-            return "more entries than counted";
+            return "more entries than the count in line 2";
     return NULL;
 }
 

@@ -96,10 +96,10 @@ static void explain_lock(char **ret_text, const char *path, int error)
     snprintf(lock, sizeof lock, "%s/.lock", path);
     if (error == EBUSY)
         explain_log_dir(ret_text, path, "in use by another broker, which holds .lock",
-                        "stop that one, or give this one another directory");
+                        "stop that broker, or give this one another directory");
     else if (access(path, W_OK) == 0 && access(lock, F_OK) == 0)
         explain_log_dir(ret_text, lock,
-                        "cannot write to it, delete it if no broker of another user runs there",
+                        "not writable; delete it unless another user's broker is running there",
                         strerror(error));
     else
         explain_log_dir(ret_text, path, "cannot write there", strerror(error));
@@ -138,7 +138,7 @@ enum pst_status log_dir_open(const struct file_ops *files, const char *path, str
     if (error != 0) {
         status = pst_status_of_errno(error);
         explain_log_dir(ret_text, path,
-                        error == EEXIST ? "a file, not a directory" : "cannot make the directory",
+                        error == EEXIST ? "a file, not a directory" : "cannot create the directory",
                         error == EEXIST ? "" : strerror(error));
         goto fail;
     }
@@ -210,14 +210,16 @@ enum pst_status log_dir_adopt(struct log_dir *dir, const char *cluster_id, int32
     if (!dir->has_meta)
         meta = (struct meta_properties){.node_id = NO_NODE_ID};
     if (meta.cluster_id[0] != '\0' && strcmp(meta.cluster_id, cluster_id) != 0) {
-        snprintf(text, sizeof text, "cluster %s, the others to %s; a broker serves one", meta.cluster_id,
-                 cluster_id);
+        snprintf(
+            text, sizeof text,
+            "cluster %s, but this broker belongs to %s; use a directory of that cluster, or an empty one",
+            meta.cluster_id, cluster_id);
         explain_log_dir(ret_text, dir->path, "the directory belongs to", text);
         return PST_INVALID;
     }
     if (meta.node_id != NO_NODE_ID && meta.node_id != node_id) {
         snprintf(text, sizeof text,
-                 "node %d, and this broker is node %d; set node.id=%d, or give another directory",
+                 "node %d, but this broker is node %d; set node.id=%d, or use another directory",
                  (int)meta.node_id, (int)node_id, (int)meta.node_id);
         explain_log_dir(ret_text, dir->path, "the directory belongs to", text);
         return PST_INVALID;

@@ -107,7 +107,7 @@ enum pst_status meta_properties_parse(struct str text, struct meta_properties *r
         if (line.length == 0 || line.at[0] == '#' || line.at[0] == '!')
             continue;
         if (!split_property(line, &name, &value)) {
-            reason = "a line has an escape";
+            reason = "a line contains a backslash, which is not supported";
             goto fail;
         }
         keep_meta_property(&found, name, value);
@@ -118,7 +118,7 @@ enum pst_status meta_properties_parse(struct str text, struct meta_properties *r
     }
     if (version != 0 && version != 1) {
         status = PST_UNSUPPORTED;
-        reason = "the version is neither 0 nor 1; a newer broker wrote it, start that one";
+        reason = "the version is neither 0 nor 1; a newer broker wrote it, so start that version";
         goto fail;
     }
     properties.version = (int)version;

@@ -73,7 +73,7 @@ static void tell_future(struct manager_log *entry, const struct log_dirt *dirt)
     if (dirt->future && !atomic_exchange(&entry->future_told, true))
         LOG_WARN("log.compaction.future",
                  "path=%s offset=%" PRId64
-                 " reason=\"min.compaction.lag.ms counts from stamps in the future\"",
+                 " reason=\"min.compaction.lag.ms counts from timestamps in the future\"",
                  log_path(entry->log), dirt->end);
 }
 

@@ -113,7 +113,7 @@ static void resume_deletions(struct log_manager *manager, struct manager_dir *ho
             continue;
         }
         if (trash_add(manager->env.trash, dir, path, 0) != PST_OK)
-            log_manager_report(manager, dir, "a deleted partition stays until the next start");
+            log_manager_report(manager, dir, "a deleted partition's files stay until the next start");
         free(path);
     }
     if (listing != NULL)
@@ -155,7 +155,7 @@ void log_manager_begin(struct log_manager *manager)
         log_sizes_keep(manager, &manager->dirs[i]);
         if (!log_dir_is_offline(dir) &&
             clean_shutdown_remove(manager->env.files, log_dir_path(dir)) != PST_OK)
-            log_dir_fail(dir, "the marker of a clean stop cannot be removed");
+            log_dir_fail(dir, "the clean-shutdown marker cannot be removed");
     }
 }
 
@@ -199,7 +199,7 @@ static enum pst_status prepare_dirs(struct log_manager *manager, char **ret_text
 
     if (!choose_cluster_id(manager)) {
         *ret_text =
-            strdup("the cluster's id is not known yet: no directory has one, and nobody else said it");
+            strdup("the cluster id is unknown: no log directory has one, and no controller has supplied it");
         return PST_NOT_FOUND;
     }
     for (unsigned i = 0; i < manager->dir_count; i++) {

@@ -164,7 +164,7 @@ void log_manager_forget_deleted(struct log_manager *manager)
 {
     if (log_manager_checkpoint(manager) != PST_OK)
         log_manager_report(manager, NULL,
-                           "a checkpoint could not be written; the next one is tried in its time");
+                           "a checkpoint could not be written; it is retried at the next interval");
 }
 
 void log_manager_renew_checkpoints(void *manager)
@@ -216,7 +216,7 @@ static void run_periodic(struct worker_job *job)
     default:
         if (log_manager_write_checkpoints(manager, (enum checkpoint_kind)work->kind) != PST_OK)
             log_manager_report(manager, NULL,
-                               "a checkpoint could not be written; the next one is tried in its time");
+                               "a checkpoint could not be written; it is retried at the next interval");
         break;
     }
     pthread_mutex_lock(&manager->mutex);

@@ -514,7 +514,7 @@ static void give_name_back(struct log_move *move)
 
     if (files->rename(move->new_path, move->copy_path) != 0 ||
         file_sync_dir(files, log_dir_path(target(move))) != PST_OK)
-        log_dir_fail(target(move), "taking the copy of a partition back failed");
+        log_dir_fail(target(move), "undoing the rename of a partition's copy failed");
     move->done = false;
 }
 
@@ -600,10 +600,11 @@ void log_move_leave(struct log_move *move)
 
     if (start > log_offsets(move->replacement).start && /* records were deleted during the switch */
         log_raise_start(move->replacement, start, &start) != PST_OK)
-        log_manager_report(move->manager, target(move), "records deleted during a move have come back");
+        log_manager_report(move->manager, target(move),
+                           "records deleted during a move are visible again; repeat the deletion");
     if (log_close(move->log) != PST_OK || aside == NULL || env->files->rename(move->old_path, aside) != 0 ||
         file_sync_dir(env->files, log_dir_path(old_dir)) != PST_OK)
-        log_dir_fail(old_dir, "setting a moved partition aside failed");
+        log_dir_fail(old_dir, "renaming a moved partition's old directory failed");
     else if (trash_add(env->trash, old_dir, aside, delete_delay_ms) != PST_OK)
         log_manager_report(move->manager, old_dir, "a moved partition's old files stay until the next start");
     free(aside);

@@ -210,7 +210,7 @@ def metadata_log_dir_holds_the_metadata():
         assert "no directory has __cluster_metadata-0" in refusal(Broker("separate", ["metadata.log.dir=" + wrong, broker.settings[1]]))
     Broker("foreign", broker.settings[1:]).start().stop()
     shutil.rmtree(os.path.join(TMP, "foreign", "__cluster_metadata-0"))
-    assert "a broker serves one" in refusal(Broker("foreign", broker.settings))
+    assert "use a directory of that cluster" in refusal(Broker("foreign", broker.settings))
     shutil.move(meta + "/__cluster_metadata-0", broker.dir)  # where a version that ignored the setting has put it
     assert broker.start().client().read_all("t") == [b"kept"] and "metadata.log.dir is not used" in broker.text()
     broker.stop()

@@ -46,7 +46,7 @@ def a_directory_of_a_running_broker():
 def a_lock_that_cannot_be_written():
     path = os.path.join(TMP, "locked")
     os.makedirs(os.path.join(path, ".lock"))
-    refused(["log.dirs=" + path], path + "/.lock", "delete it if no broker")
+    refused(["log.dirs=" + path], path + "/.lock", "delete it unless another user's broker")
 
 
 def a_directory_of_another_node():
@@ -58,7 +58,7 @@ def directories_of_two_clusters():
     one = copy_of_first("one", lambda text: text)
     two = copy_of_first("two", lambda text: "".join("cluster.id=%s\n" % ("A" * 22) if line.startswith("cluster.id") else
                                                     line + "\n" for line in text.splitlines()))
-    refused(["log.dirs=%s,%s" % (one, two)], two, "cluster " + "A" * 22, "a broker serves one")
+    refused(["log.dirs=%s,%s" % (one, two)], two, "cluster " + "A" * 22, "use a directory of that cluster")
 
 
 def a_directory_of_a_newer_version():
