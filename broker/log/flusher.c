@@ -230,7 +230,8 @@ static void tick_flushed(struct log_flush_waiter *waiter, enum pst_status status
     pthread_mutex_unlock(&log->flush_lock);
 }
 
-void log_flush_soon(struct log *log)
+/* Starts a background flush unless one is queued. The caller may hold any lock but flush_lock. */
+static void log_flush_soon(struct log *log)
 {
     bool queued;
 

@@ -195,8 +195,6 @@ void log_forget_empty_epochs(struct log *log);
 /* Syncs everything below `end`, the end of a sealed segment, so that recovery need not read it. The caller
  * holds no lock. Blocks. */
 void log_flush_sealed(struct log *log, int64_t end);
-/* Starts a background flush unless one is queued. The caller may hold any lock but flush_lock. */
-void log_flush_soon(struct log *log);
 /* Bracket a job that uses the log. log_close and log_delete wait for such jobs. */
 void log_job_started(struct log *log);
 void log_job_ended(struct log *log);

@@ -293,7 +293,8 @@ struct manager_log *log_manager_entry(struct log_manager *manager, const struct 
     return entry;
 }
 
-struct manager_log *log_manager_take(struct log_manager *manager, struct log *log)
+/* Removes the log from the table, and waits until no job holds its entry. */
+static struct manager_log *log_manager_take(struct log_manager *manager, struct log *log)
 {
     struct manager_log *entry;
 

@@ -79,10 +79,9 @@ void log_manager_each_interrupted_move(struct log_manager *manager, interrupted_
 /* ---- opening ---- */
 
 enum log_resolution {
-    LOG_RESOLVED,     /* open the log */
-    LOG_UNKNOWN,      /* leave the directory untouched */
-    LOG_STRAY,        /* no longer assigned here: rename it to "….<32 hex>-stray" */
-    LOG_DELETED_TOPIC /* the topic was deleted: treated like LOG_STRAY */
+    LOG_RESOLVED, /* open the log */
+    LOG_UNKNOWN,  /* leave the directory untouched */
+    LOG_STRAY,    /* no longer assigned here: rename it to "….<32 hex>-stray" */
 };
 
 struct log_identity {

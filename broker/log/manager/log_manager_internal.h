@@ -123,8 +123,6 @@ MUST_CHECK enum pst_status log_manager_remember(struct log_manager *manager, str
 
 /* Returns a log's entry. The caller holds the mutex. */
 struct manager_log *log_manager_entry(struct log_manager *manager, const struct log *log);
-/* Removes the log from the table, and waits until no job holds its entry. */
-struct manager_log *log_manager_take(struct log_manager *manager, struct log *log);
 void log_manager_entry_free(struct manager_log *entry); /* accepts NULL */
 /* Between these two calls no job uses the log's entry. The second sets the entry's log and directory. */
 struct manager_log *log_manager_set_aside(struct log_manager *manager, const struct log *log);
