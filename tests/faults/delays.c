@@ -6,7 +6,7 @@
  *     POINT=MIN[-MAX][@PERCENT]
  *
  * for example "seed=7,produce=5-40@20,image=30".  A thread that reaches the point sleeps between MIN and MAX
- * milliseconds, at PERCENT of its visits (default 100).  The seed and the number of the visit decide the
+ * milliseconds, on PERCENT of its passes (default 100).  The seed and the number of the pass decide the
  * length, so a seed gives each point the same series of delays in every run.  A bad list ends the daemon with
  * status 2. */
 #include "common/os/delay_point.h"
