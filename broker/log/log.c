@@ -134,7 +134,7 @@ static struct log *log_new(const struct log_env *env, struct log_dir *dir, const
     log->dir = dir;
     log->config = *config;
     atomic_init(&log->codec, config->compression_codec);
-    log->lane = atomic_fetch_add(&lanes, 1) + 1;
+    log->ordering_key = atomic_fetch_add(&lanes, 1) + 1;
     pthread_mutex_init(&log->seal_lock, NULL);
     pthread_mutex_init(&log->files_lock, NULL);
     pthread_mutex_init(&log->append_lock, NULL);

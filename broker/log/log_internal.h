@@ -44,7 +44,7 @@ struct log {
     struct log_env env;
     struct log_dir *dir;
     char *path;
-    uint64_t lane; /* ordering key of the log's worker jobs, which run one at a time */
+    uint64_t ordering_key; /* of its worker jobs, which run one at a time and in order */
 
     pthread_mutex_t append_lock;
     struct log_config config;         /* append_lock */

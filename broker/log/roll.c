@@ -182,7 +182,7 @@ enum pst_status log_roll_at(struct log *log, int64_t base_offset)
         atomic_store(&log->gap_sealing, true);
         atomic_store(&log->unsealed_gap_end, base_offset);
     }
-    job->job = (struct worker_job){.run = close_window_and_seal, .lane = log->lane};
+    job->job = (struct worker_job){.run = close_window_and_seal, .lane = log->ordering_key};
     job->log = log;
     job->segment = old;
     job->window = window_take(log);

@@ -94,8 +94,8 @@ static int64_t tail_page(const struct window *window)
     return round_down(window->segment->size_bytes, window->page_bytes);
 }
 
-/* `cuts` is the log's truncation count from before the file was found too short. If the count has changed,
- * the log truncated the file itself. */
+/* The second argument is the truncation count from before the file was found too short. If the count has
+ * changed, the log truncated the file itself. */
 static void fail_if_truncated_outside(struct log *log, unsigned cuts)
 {
     if (log->cuts == cuts)
@@ -331,7 +331,7 @@ static void submit_window(struct window *window, void (*run)(struct worker_job *
     struct log *log = window->log;
 
     atomic_store(&window->busy, true);
-    window->job = (struct worker_job){.run = run, .lane = log->lane};
+    window->job = (struct worker_job){.run = run, .lane = log->ordering_key};
     log_job_started(log);
     workers_submit(log->env.workers, &window->job);
 }

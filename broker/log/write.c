@@ -59,8 +59,8 @@ enum pst_status land_parts(struct log *log, struct iovec *parts, unsigned count,
 
     atomic_store_explicit(&log->mapped, at != NULL, memory_order_relaxed);
     if (status == PST_OK)
-        atomic_fetch_add_explicit(&counters[log->lane % COUNTER_COUNT].bytes[method], (uint64_t)size_bytes,
-                                  memory_order_relaxed);
+        atomic_fetch_add_explicit(&counters[log->ordering_key % COUNTER_COUNT].bytes[method],
+                                  (uint64_t)size_bytes, memory_order_relaxed);
     return status;
 }
 

@@ -48,13 +48,13 @@ void partition_follow_by(struct partition *partition, const void *asker)
     askers[partition->index] = asker;
 }
 
-enum follow_outcome partition_follow(struct partition *partition, const struct follow_answer *answer)
+enum follow_outcome partition_follow(struct partition *partition, const struct follow_answer *response)
 {
-    if (answer->asker != askers[partition->index])
+    if (response->asker != askers[partition->index])
         return FOLLOW_WHEN_TOLD;
-    if (answer->error == KAFKA_OFFSET_OUT_OF_RANGE)
+    if (response->error == KAFKA_OFFSET_OUT_OF_RANGE)
         return FOLLOW_ANEW;
-    return answer->error == KAFKA_NONE ? FOLLOW_ON : FOLLOW_LATER;
+    return response->error == KAFKA_NONE ? FOLLOW_ON : FOLLOW_LATER;
 }
 
 enum follow_outcome partition_follow_ends(struct partition *partition, const void *asker,
