@@ -10,9 +10,9 @@
 
 struct arena_block {
     struct arena_block *next;
-    size_t size_bytes; /* of the room after this header */
+    size_t size_bytes; /* usable bytes after this header */
     size_t used_bytes;
-    size_t unused; /* keeps the room 16-byte aligned */
+    size_t unused; /* padding that keeps the data 16-byte aligned */
 };
 
 struct arena_cleanup {

@@ -21,7 +21,7 @@ bool base64_decode(char *text, size_t length, size_t *ret_bytes)
     if (length % 4 != 0)
         return false;
     for (size_t at = 0; at < length; at += 4) {
-        size_t count = at + 4 < length ? 3 : 3 - padding; /* of this group */
+        size_t count = at + 4 < length ? 3 : 3 - padding; /* bytes in this group */
         uint32_t bits = 0;
 
         for (size_t i = 0; i < 4; i++) {

@@ -6,10 +6,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Up to 3 bytes as 4 characters. */
+/* Encodes 1 to 3 bytes as 4 characters. */
 void base64_encode(const uint8_t *from, size_t count, char to[4]);
-/* In place, as bytes take less room than their characters.  False: this is not base64, and part of the text
- * may be overwritten. */
+/* Decodes in place, since the output is shorter than the input. Returns false if `text` is not base64;
+ * part of it may have been overwritten by then. */
 bool base64_decode(char *text, size_t length, size_t *ret_bytes);
 
 #endif

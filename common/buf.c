@@ -65,7 +65,8 @@ uint8_t *buf_reserve(struct buf *buf, size_t size_bytes)
     return size_bytes <= buf->capacity - buf->length ? buf->at + buf->length : grow_buf(buf, size_bytes);
 }
 
-/* Where the next bytes belong, which count as written; NULL: status says why. */
+/* Extends the length by `size_bytes` and returns the new space. Returns NULL on failure and sets the
+ * status. */
 static inline uint8_t *take_room(struct buf *buf, size_t size_bytes)
 {
     uint8_t *to = buf_reserve(buf, size_bytes);
@@ -100,7 +101,7 @@ void buf_append_double(struct buf *buf, double v)
     char *exponent;
     int digits = 1;
 
-    do /* the shortest that reads back as the same number */
+    do /* find the shortest form that parses back to the same number */
         snprintf(text, sizeof text, plain ? "%.*f" : "%.*e", digits, v);
     while (digits++ < 17 && strtod(text, NULL) != v);
     exponent = strchr(text, 'e');

@@ -1,7 +1,8 @@
-/* A growing byte buffer with a maximum.
+/* A growable byte buffer with a maximum length.
  *
- * Failure is sticky: after PST_FULL or PST_NOMEM every append is ignored until buf_reset, so a writer may
- * append many fields and look at buf->status once.  Thread: its owner only. */
+ * Errors are sticky: after PST_FULL or PST_NOMEM every append is ignored until buf_reset, so the caller
+ * may append many fields and check buf->status once.
+ * Thread: only the owner. */
 #ifndef PENSTOCK_COMMON_BUF_H
 #define PENSTOCK_COMMON_BUF_H
 
@@ -18,26 +19,27 @@ struct buf {
     enum pst_status status; /* PST_OK, PST_FULL or PST_NOMEM */
 };
 
-/* No memory is taken before the first append. */
+/* Allocates nothing until the first append. */
 void buf_init(struct buf *buf, size_t length_max);
 void buf_free(struct buf *buf);
-/* Empties it and clears the failure; keeps the memory. */
+/* Empties the buffer and clears its error. Keeps the memory. */
 void buf_reset(struct buf *buf);
-/* The same, but memory of more than capacity_max bytes is given back: for a buffer that lives long and is
- * large once in a while. */
+/* Like buf_reset, but frees the memory if it exceeds `capacity_max` bytes. For long-lived buffers that are
+ * only occasionally large. */
 void buf_reset_to(struct buf *buf, size_t capacity_max);
-/* Room for size_bytes more after the end, or NULL (status says why).  The length stays as it is. */
+/* Returns space for `size_bytes` more bytes at the end, without changing the length. Returns NULL on
+ * failure and sets buf->status. */
 uint8_t *buf_reserve(struct buf *buf, size_t size_bytes);
 void buf_append(struct buf *buf, const void *bytes, size_t size_bytes);
 void buf_append_str(struct buf *buf, struct str s);
 void buf_append_text(struct buf *buf, const char *text);
-void buf_append_double(struct buf *buf, double v); /* as Java writes it: 0.5, 12.0, 1.0E7 */
+void buf_append_double(struct buf *buf, double v); /* Java's format: 0.5, 12.0, 1.0E7 */
 void buf_printf(struct buf *buf, const char *format, ...) PRINTF_LIKE(2, 3);
 void buf_put_u8(struct buf *buf, uint8_t v);
 void buf_put_be16(struct buf *buf, uint16_t v);
 void buf_put_be32(struct buf *buf, uint32_t v);
 void buf_put_be64(struct buf *buf, uint64_t v);
-/* Unsigned LEB128 and zig-zag forms of Kafka's varints. */
+/* Append Kafka's varints: unsigned LEB128, and signed zig-zag. */
 void buf_put_uvarint(struct buf *buf, uint64_t v);
 void buf_put_varint(struct buf *buf, int64_t v);
 

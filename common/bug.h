@@ -1,6 +1,6 @@
-/* Broken promises between our own functions stop the process; the outside world never does.
+/* Assertions for programming errors. They abort the process and are always compiled in.
  *
- * Always compiled in.  Bytes from a socket or a disk are data and get an enum pst_status instead. */
+ * Never assert on external input: bad bytes from a socket or a disk result in an enum pst_status. */
 #ifndef PENSTOCK_COMMON_BUG_H
 #define PENSTOCK_COMMON_BUG_H
 

@@ -1,4 +1,4 @@
-/* Big-endian integers in raw bytes, as Kafka's wire protocol and files have them.
+/* Big-endian integers, as used by Kafka's wire protocol and files.
  *
  * The be*_t types are for structs that mirror a format: a forgotten conversion does not compile. */
 #ifndef PENSTOCK_COMMON_BYTES_H

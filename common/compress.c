@@ -12,17 +12,17 @@
 static const char *const codec_names[COMPRESS_CODEC_COUNT] = {"none", "gzip", "snappy", "lz4", "zstd"};
 
 #define GZIP_WINDOW_BITS      (15 + 16) /* largest window, gzip wrapper */
-/* Header and trailer: what is left after a member and is no longer than that is no member, and ignored. */
+/* The size of header plus trailer. Trailing bytes no longer than this cannot be a member and are ignored. */
 #define GZIP_MEMBER_BYTES_MIN 18u
 
 static const uint8_t gzip_magic[3] = {0x1f, 0x8b, 8};
 
-/* snappy-java's stream: this head with two versions, then blocks of int32 length and raw snappy data. Another
- * stream may follow. */
+/* A snappy-java stream has a header (this magic and two versions), then blocks, each an int32 length and
+ * raw snappy data. Another stream may follow. */
 static const uint8_t snappy_magic[8] = {0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0};
 #define SNAPPY_HEAD_BYTES      16u
-#define SNAPPY_BLOCK_BYTES     32768u /* snappy-java's default block */
-/* A raw snappy block is inflated in one piece, so what it may claim has a bound. */
+#define SNAPPY_BLOCK_BYTES     32768u /* snappy-java's default block size */
+/* A raw snappy block is decompressed in one piece, so its declared size needs a limit. */
 #define SNAPPY_BLOCK_BYTES_MAX (64u * 1024 * 1024)
 
 static const uint8_t lz4_magic[4] = {0x04, 0x22, 0x4d, 0x18};
@@ -148,20 +148,20 @@ enum pst_status compress_append(enum compress_codec codec, int level, struct str
     }
 }
 
-/* ---- inflating ---- */
+/* ---- decompression ---- */
 
 struct decompressor {
     enum compress_codec codec;
     const uint8_t *at; /* input not consumed yet */
     const uint8_t *end;
-    bool ended; /* the stream's own end mark was seen, or that of its gzip member */
+    bool ended; /* the end of the stream, or of the gzip member, was reached */
     z_stream gzip;
     bool gzip_open;
     LZ4F_dctx *lz4;
     bool lz4_begins;
     ZSTD_DCtx *zstd;
     bool snappy_framed;
-    char *block; /* snappy: the block being read out */
+    char *block; /* snappy: the current decompressed block */
     size_t block_length;
     size_t block_at;
 };
@@ -265,11 +265,11 @@ static enum pst_status read_gzip(struct decompressor *d, void *to, size_t room, 
         if (*ret_length > 0)
             return PST_OK;
         if (!d->ended && d->at == d->end)
-            return PST_CORRUPT; /* cut */
+            return PST_CORRUPT; /* truncated */
     }
 }
 
-/* To the next block of snappy-java's stream, past the heads before it. */
+/* Advances to the next block of a snappy-java stream, skipping any stream headers. */
 static enum pst_status enter_snappy_block(struct decompressor *d, size_t *ret_packed)
 {
     size_t left;
@@ -290,7 +290,7 @@ static enum pst_status enter_snappy_block(struct decompressor *d, size_t *ret_pa
     return PST_OK;
 }
 
-/* Inflates the next block into d->block. */
+/* Decompresses the next block into d->block. */
 static enum pst_status next_snappy_block(struct decompressor *d)
 {
     size_t packed = (size_t)(d->end - d->at);
@@ -304,7 +304,7 @@ static enum pst_status next_snappy_block(struct decompressor *d)
         return status;
     if (snappy_uncompressed_length((const char *)d->at, packed, &length) != SNAPPY_OK ||
         length > SNAPPY_BLOCK_BYTES_MAX ||
-        length / 64 > packed) /* a snappy copy makes at most 64 bytes of 2 */
+        length / 64 > packed) /* a snappy copy expands 2 bytes to at most 64 */
         return PST_CORRUPT;
     block = realloc(d->block, length + 1);
     if (block == NULL)
@@ -337,8 +337,7 @@ static enum pst_status read_snappy(struct decompressor *d, void *to, size_t room
     return PST_OK;
 }
 
-/* Kafka's Java clients read one frame of independent blocks and nothing else: no blocks that refer to earlier
- * ones, no skippable frames. */
+/* Kafka's Java clients read only one frame of independent blocks: no linked blocks, no skippable frames. */
 static bool lz4_frame_is_kafkas(const struct decompressor *d)
 {
     return (size_t)(d->end - d->at) > sizeof lz4_magic && input_starts_with(d, lz4_magic, sizeof lz4_magic) &&
@@ -366,7 +365,7 @@ static enum pst_status read_lz4(struct decompressor *d, void *to, size_t room, s
         if (made > 0)
             return PST_OK;
         if (!d->ended && taken == 0)
-            return PST_CORRUPT; /* cut */
+            return PST_CORRUPT; /* truncated */
     }
 }
 
@@ -388,7 +387,7 @@ static enum pst_status read_zstd(struct decompressor *d, void *to, size_t room, 
         if (out.pos > 0)
             return PST_OK;
         if (!d->ended && in.pos == 0)
-            return PST_CORRUPT; /* cut */
+            return PST_CORRUPT; /* truncated */
     }
 }
 
@@ -425,7 +424,7 @@ enum pst_status decompress_append(enum compress_codec codec, struct str input, s
         size_t length;
         uint8_t *to;
 
-        if (room == 0) { /* full: fine only if nothing follows */
+        if (room == 0) { /* the buffer is full, which is fine only if no output follows */
             status = decompressor_read(d, &beyond, 1, &length);
             if (status == PST_OK)
                 status = PST_FULL;

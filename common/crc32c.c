@@ -1,5 +1,5 @@
-/* ISA-L would do the same, but Debian has no static library of it, and programs may be linked statically with
- * libpenstock. */
+/* ISA-L could do this, but Debian ships no static ISA-L library, and programs may link libpenstock
+ * statically. */
 #include "common/crc32c.h"
 
 #include "common/bytes.h"
@@ -16,9 +16,9 @@
 
 static uint32_t tables[8][256];
 
-/* Three streams hide the latency of the crc32 instruction; their results are joined by multiplying with the
- * power of x that stands for the bytes after them, done by table: LANE_BYTES zero bytes appended to a CRC.
- * Lanes are short so that a batch with one record of 1 KB fills all three. */
+/* Three independent lanes hide the latency of the crc32 instruction. To combine their results, a lane's
+ * CRC is multiplied by the power of x for the bytes after it. The lane_shift table does this: it appends
+ * LANE_BYTES zero bytes to a CRC. Lanes are short so that a batch with one 1 KB record fills all three. */
 #define LANE_BYTES 256u
 
 static uint32_t lane_shift[4][256];
@@ -100,15 +100,16 @@ __attribute__((target("sse4.2"))) static uint32_t crc32c_sse42(uint32_t start, c
     return ~(uint32_t)crc;
 }
 
-/* Folding: 16 bytes can be replaced by their two halves multiplied by x^(D+64) and x^D, added to the 16 bytes
- * that come D bits later: the CRC stays the same.  Four registers of 64 bytes take 256 bytes a step; at the
- * end everything is folded into the last 16 bytes, whose CRC is that of all. */
+/* Folding: the CRC does not change if 16 bytes are removed, their two halves are multiplied by x^(D+64)
+ * and x^D, and the products are added to the 16 bytes that come D bits later. Four 64-byte registers
+ * process 256 bytes per step. At the end everything is folded into the last 16 bytes, whose CRC is that of
+ * the whole input. */
 #define FOLD_CPU           __attribute__((target("avx512f,avx512vl,avx512dq,vpclmulqdq,pclmul,sse4.2")))
 #define FOLD_STEP_BYTES    256u
-#define FOLD_BYTES_MIN     (2 * FOLD_STEP_BYTES) /* below, one stream is as fast */
+#define FOLD_BYTES_MIN     (2 * FOLD_STEP_BYTES) /* below this, crc32c_sse42 is as fast */
 
-/* With registers of 32 bytes folding is no faster than the crc32 instruction, but the CPU can do both at
- * once. So each block has a part that is folded, and after it three lanes for the instruction. */
+/* With 32-byte registers, folding is no faster than the crc32 instruction, but the CPU can run both at
+ * once. So each block has a part that is folded, followed by three lanes for the instruction. */
 #define MIXED_CPU          __attribute__((target("avx2,vpclmulqdq,pclmul,sse4.2")))
 #define MIXED_STEP_BYTES   128u
 #define MIXED_STEPS        8u
@@ -128,9 +129,9 @@ static struct fold_factors fold_384;
 static struct fold_factors fold_256;
 static struct fold_factors fold_128;
 
-/* x^power modulo the polynomial as a factor for 64-bit halves.  Bits are reflected: a remainder of 32 bits in
- * the low half of a register counts x^32 more than it says, a product of two registers x less, hence the
- * exponent and the shift. */
+/* Returns x^power modulo the polynomial, as a factor for 64-bit halves. Bits are reflected, so a 32-bit
+ * remainder in the low half of a register carries an extra factor of x^32, and a product of two registers
+ * lacks a factor of x. The exponent and the shift compensate for this. */
 static uint64_t fold_factor(unsigned power)
 {
     uint32_t remainder = 0x80000000u; /* x^0 */
@@ -214,7 +215,7 @@ MIXED_CPU static inline __m256i fold_32(__m256i from, const struct fold_factors 
                                                    _mm256_clmulepi64_epi128(from, by, 0x11)));
 }
 
-/* `crc` is that of the bytes before `at` which are not in the registers. */
+/* `crc` covers the bytes before `at` that are not in the registers. */
 MIXED_CPU static inline void fold_step(__m256i folded[4], const struct fold_factors *factors,
                                        const uint8_t *at, uint32_t crc)
 {
@@ -308,7 +309,7 @@ __attribute__((target("+crc"))) static uint32_t crc32c_armv8(uint32_t crc, const
 
 #endif
 
-/* What this CPU can run, the fastest last. */
+/* The implementations that this CPU can run, the fastest last. */
 static struct crc32c_variant variants[4] = {{"table", crc32c_table}};
 static unsigned variant_count = 1;
 static uint32_t (*fastest)(uint32_t crc, const void *bytes, size_t length) = crc32c_table;
@@ -334,7 +335,7 @@ static void make_tables(void)
         for (int k = 1; k < 8; k++)
             tables[k][i] = (tables[k - 1][i] >> 8) ^ tables[0][tables[k - 1][i] & 0xff];
     }
-    /* Linear: a byte becomes the sum of what its bits become. */
+    /* The shift is linear: a byte's entry is the XOR of the entries of its bits. */
     for (int byte = 0; byte < 4; byte++) {
         for (uint32_t i = 1; i < 256; i++) {
             uint32_t rest = i & (i - 1); /* without the lowest bit */
@@ -345,7 +346,7 @@ static void make_tables(void)
     }
 }
 
-/* Before main: no thread can see it half made. */
+/* Runs before main, so no thread can see partly built tables. */
 __attribute__((constructor)) static void choose(void)
 {
     make_tables();

@@ -34,7 +34,7 @@ void hashmap_free(struct hashmap *map)
     free(map);
 }
 
-/* The slot with this key, or the free one where it belongs. */
+/* Returns the slot with this key, or the free slot where the key belongs. */
 static struct hashmap_slot *find_slot(const struct hashmap *map, struct str key, uint64_t hash)
 {
     size_t i = hash & (map->capacity - 1);
@@ -95,7 +95,8 @@ enum pst_status hashmap_put(struct hashmap *map, struct str key, void *value)
     return PST_OK;
 }
 
-/* Closes the gap: every later slot of the run that may stand here moves up. */
+/* Backward-shift deletion: moves each later entry of the probe run into the gap if its home slot allows
+ * it. */
 static void close_gap(struct hashmap *map, size_t gap)
 {
     size_t mask = map->capacity - 1;

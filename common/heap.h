@@ -1,4 +1,4 @@
-/* A binary min-heap of nodes that live inside their owners; the order is an int64 key (a due time). */
+/* An intrusive binary min-heap, ordered by an int64 key such as a deadline. */
 #ifndef PENSTOCK_COMMON_HEAP_H
 #define PENSTOCK_COMMON_HEAP_H
 
@@ -21,11 +21,11 @@ struct heap {
 };
 
 void heap_free(struct heap *heap);
-/* Until `count` nodes are inside heap_add cannot fail.  PST_NOMEM: not promised. */
+/* After PST_OK, heap_add cannot fail until the heap holds `count` nodes. May return PST_NOMEM. */
 MUST_CHECK enum pst_status heap_reserve(struct heap *heap, size_t count);
-/* PST_NOMEM: not added. */
+/* On PST_NOMEM the node is not added. */
 MUST_CHECK enum pst_status heap_add(struct heap *heap, struct heap_node *node, int64_t key);
-void heap_remove(struct heap *heap, struct heap_node *node); /* harmless when not inside */
-struct heap_node *heap_first(const struct heap *heap);       /* smallest key, NULL when empty */
+void heap_remove(struct heap *heap, struct heap_node *node); /* does nothing if the node is in no heap */
+struct heap_node *heap_first(const struct heap *heap);       /* the smallest key; NULL if empty */
 
 #endif

@@ -2,7 +2,7 @@
 #ifndef PENSTOCK_COMMON_HEX_H
 #define PENSTOCK_COMMON_HEX_H
 
-/* 0 to 15, for upper and lower case; -1: the character is no hexadecimal digit. */
+/* Returns 0 to 15 for a digit in either case, or -1 for any other character. */
 static inline int hex_digit_value(char c)
 {
     if (c >= '0' && c <= '9')

@@ -1,4 +1,4 @@
-/* Intrusive doubly linked list: the link lives inside the element, an element is in one list per link. */
+/* An intrusive doubly linked list. An element embeds one link for each list that it can be in. */
 #ifndef PENSTOCK_COMMON_LIST_H
 #define PENSTOCK_COMMON_LIST_H
 
@@ -13,7 +13,7 @@ struct list {
 /* The struct that contains this link. */
 #define CONTAINER_OF(link, type, member) ((type *)(void *)((char *)(link)-offsetof(type, member)))
 
-/* Safe against removing `link` itself inside the loop. */
+/* The loop body may remove `link` itself. */
 #define LIST_FOR_EACH(link, head)                                                                            \
     for (struct list *link = (head)->next, *link##_next = link->next; link != (head);                        \
          link = link##_next, link##_next = link->next)

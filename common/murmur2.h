@@ -1,5 +1,5 @@
-/* MurmurHash2 with the seed of Java's Kafka clients (org.apache.kafka.common.utils.Utils.murmur2), which
- * choose partitions by it.  Any thread. */
+/* MurmurHash2 with the seed that Kafka's Java clients use to choose partitions
+ * (org.apache.kafka.common.utils.Utils.murmur2). Any thread. */
 #ifndef PENSTOCK_COMMON_MURMUR2_H
 #define PENSTOCK_COMMON_MURMUR2_H
 

@@ -7,11 +7,11 @@
 
 #define FANOUT_BITS 4u
 #define FANOUT      16u
-#define DEPTH_MAX   (64u / FANOUT_BITS) /* levels below which the hash has no more bits */
+#define DEPTH_MAX   (64u / FANOUT_BITS) /* at this depth the hash bits are used up */
 #define LEAF_TAG    1u                  /* values are aligned, so the lowest bit is free */
 
-/* A child is NULL, a node, or a value with LEAF_TAG.  Below the last level children are values of one hash.
- */
+/* A child is NULL, a node, or a value tagged with LEAF_TAG. At DEPTH_MAX all children of a node are values
+ * with the same hash. */
 struct shared_map_node {
     _Atomic unsigned references;
     void *children[FANOUT];
@@ -88,7 +88,7 @@ static bool leaf_has_key(const struct shared_map *map, const void *child, struct
     return str_equal(map->kind->key_of(leaf_value(child)), key);
 }
 
-/* Below the last level: the slot of the key, else the first free one, else FANOUT. */
+/* For a node at DEPTH_MAX: returns the key's slot, otherwise the first free slot, otherwise FANOUT. */
 static unsigned last_level_slot(const struct shared_map *map, const struct shared_map_node *node,
                                 struct str key)
 {
@@ -125,7 +125,8 @@ void *shared_map_find(const struct shared_map *map, struct str key)
     return child != NULL && leaf_has_key(map, child, key) ? leaf_value(child) : NULL;
 }
 
-/* The node at *at, copied first if it is shared.  NULL: out of memory, nothing changed. */
+/* Returns the node at *at, after copying it if it is shared. Returns NULL, with nothing changed, if out of
+ * memory. */
 static struct shared_map_node *own_node(const struct shared_map_kind *kind, void **at)
 {
     struct shared_map_node *node = *at;
@@ -175,7 +176,7 @@ enum pst_status shared_map_put(struct shared_map *map, void *value)
         if (node == NULL)
             return PST_NOMEM;
         slot = place_of(map, node, key, hash, depth);
-        BUG_ON(slot == FANOUT); /* seventeen keys of one seeded 64-bit hash */
+        BUG_ON(slot == FANOUT); /* needs 17 keys with the same seeded 64-bit hash */
         at = &node->children[slot];
     }
     old = *at;
@@ -195,7 +196,8 @@ static bool node_is_empty(const struct shared_map_node *node)
     return true;
 }
 
-/* The key is below *at.  Frees nodes that become empty: names that were once used cost no memory. */
+/* Removes the key, which must exist below *at. Frees nodes that become empty, so removed keys use no
+ * memory. */
 static enum pst_status remove_below(struct shared_map *map, void **at, struct str key, uint64_t hash,
                                     unsigned depth)
 {

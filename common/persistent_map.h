@@ -1,10 +1,12 @@
-/* A persistent map from byte strings to reference-counted values: copying one is free, changing a copy leaves
- * the original as it was.
+/* A persistent map from byte strings to reference-counted values. Copying a map takes constant time, and
+ * changing the copy does not affect the original.
  *
- * A trie over the 64-bit hash of the key, 16 children a node.  Nodes are reference-counted and shared between
- * copies; a node with one reference, reached through nodes with one reference, belongs to this copy alone and
- * is changed in place.  Thread: a map that is being changed belongs to one thread; maps that are not may be
- * read by any. */
+ * The map is a trie over the key's 64-bit hash, with 16 children per node. Nodes are reference-counted and
+ * shared between copies. If a node and all its ancestors have one reference, the node belongs to this copy
+ * only and is changed in place.
+ *
+ * Thread: a map that is being changed belongs to one thread. Any thread may read a map that is not
+ * changing. */
 #ifndef PENSTOCK_COMMON_PERSISTENT_MAP_H
 #define PENSTOCK_COMMON_PERSISTENT_MAP_H
 
@@ -27,15 +29,16 @@ struct shared_map {
 
 void shared_map_init(struct shared_map *map, const struct shared_map_kind *kind);
 void shared_map_copy(struct shared_map *to, const struct shared_map *from);
-void shared_map_drop(struct shared_map *map); /* leaves it empty */
+void shared_map_drop(struct shared_map *map); /* leaves the map empty */
 
-/* NULL: absent. */
+/* Returns NULL if the key is absent. */
 void *shared_map_find(const struct shared_map *map, struct str key);
-/* Adds, or replaces the value of the same key; takes a reference of its own.  PST_NOMEM: unchanged. */
+/* Adds the value, or replaces the value with the same key. The map takes its own reference. On PST_NOMEM
+ * the map is unchanged. */
 MUST_CHECK enum pst_status shared_map_put(struct shared_map *map, void *value);
-/* PST_NOT_FOUND: it was not in; PST_NOMEM: unchanged. */
+/* Returns PST_NOT_FOUND if the key is absent. On PST_NOMEM the map is unchanged. */
 MUST_CHECK enum pst_status shared_map_remove(struct shared_map *map, struct str key);
-/* Every value, in no order, until fn returns false; false then. */
+/* Calls `fn` for each value, in no particular order. Stops and returns false if `fn` returns false. */
 bool shared_map_each(const struct shared_map *map, bool (*fn)(void *arg, void *value), void *arg);
 
 #endif

@@ -1,10 +1,10 @@
-/* xorshift64*: spreads pauses and records; guards no secret. */
+/* The xorshift64* generator, for jitter and for spreading records. Not for cryptographic use. */
 #ifndef PENSTOCK_COMMON_RANDOM_H
 #define PENSTOCK_COMMON_RANDOM_H
 
 #include <stdint.h>
 
-/* `state` must not be 0 at first. */
+/* The initial `state` must not be 0. */
 static inline uint64_t random_next(uint64_t *state)
 {
     *state ^= *state >> 12;

@@ -1,5 +1,4 @@
-/* Finds names that occur more than once, in linear time: a hostile request has a hundred thousand.
- */
+/* Finds duplicate names in linear time, because a malicious request can contain 100,000 of them. */
 #ifndef PENSTOCK_COMMON_REPEATED_H
 #define PENSTOCK_COMMON_REPEATED_H
 
@@ -9,11 +8,11 @@
 #include <stdint.h>
 
 struct repeated {
-    uint32_t first; /* index of the first key equal to this one; its own when there is none before */
-    uint32_t count; /* how many there are; only where first is the own index */
+    uint32_t first; /* index of the first equal key, which may be this key itself */
+    uint32_t count; /* number of equal keys; set only in the entry of the first */
 };
 
-/* One entry a key, in the arena.  Null keys equal each other.  NULL: out of memory. */
+/* Returns one entry per key, allocated in the arena, or NULL if out of memory. Null keys equal each other. */
 struct repeated *repeated_find(struct arena *arena, const struct str *keys, uint32_t count);
 
 #endif

@@ -1,6 +1,5 @@
-/* SipHash-2-4 with 128 bits of result: a keyed hash nobody can aim collisions at without the key.
- *
- * For places that keep the hash instead of the bytes, where two inputs with one hash would lose data. */
+/* SipHash-2-4 with a 128-bit result. An attacker cannot construct collisions without the key. Use it where
+ * the hash is stored instead of the bytes, so that a collision would lose data. */
 #ifndef PENSTOCK_COMMON_SIPHASH_H
 #define PENSTOCK_COMMON_SIPHASH_H
 

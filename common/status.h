@@ -1,11 +1,10 @@
-/* The one list of outcomes our own functions return.
- *
- * These are not Kafka's error codes; broker/request/error_map.c turns them into those. */
+/* The status codes that internal functions return. They are not Kafka's error codes;
+ * broker/request/error_map.c maps them to those. */
 #ifndef PENSTOCK_COMMON_STATUS_H
 #define PENSTOCK_COMMON_STATUS_H
 
 #define MUST_CHECK             __attribute__((warn_unused_result))
-/* Keeps a rare path out of its caller, which then saves no registers for it. */
+/* Keeps a rare path out of line, so that its caller saves no registers for it. */
 #define SELDOM                 __attribute__((cold, noinline))
 #define PRINTF_LIKE(at, first) __attribute__((format(printf, at, first)))
 
@@ -35,11 +34,11 @@
 enum pst_status { PST_STATUS_LIST(PST_STATUS_ENUM) PST_STATUS_COUNT };
 #undef PST_STATUS_ENUM
 
-/* A static text for people; never NULL, whatever the value. */
+/* Returns a static, human-readable string. Never returns NULL, even for an unknown value. */
 const char *pst_status_text(enum pst_status status);
 
-/* The status that fits an errno value of a file or socket call (ENOSPC and EDQUOT: PST_NOSPACE, ENOMEM and
- * EMFILE: PST_NOMEM, EAGAIN: PST_AGAIN, ENOENT: PST_NOT_FOUND, ...; anything unknown: PST_IO). */
+/* Maps the errno of a file or socket call to a status: ENOSPC and EDQUOT to PST_NOSPACE, ENOMEM and EMFILE
+ * to PST_NOMEM, EAGAIN to PST_AGAIN, ENOENT to PST_NOT_FOUND, and so on. Unknown values become PST_IO. */
 enum pst_status pst_status_of_errno(int error);
 
 #endif

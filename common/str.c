@@ -46,7 +46,7 @@ static uint64_t mix(uint64_t a, uint64_t b)
     return (uint64_t)product ^ (uint64_t)(product >> 64);
 }
 
-/* Not XXH3: there are names that collide under one seed in some thousand. */
+/* XXH3 is not used because some pairs of names collide under one in a few thousand seeds. */
 uint64_t str_hash(struct str s)
 {
     const uint8_t *at = (const uint8_t *)s.at;
@@ -103,13 +103,13 @@ bool str_parse_double(struct str s, double *ret)
     text[s.length] = '\0';
     value = strtod(text, &end);
     if (end != text + s.length || !isfinite(value) ||
-        strpbrk(text, "xX") != NULL) /* Java knows no such hex */
+        strpbrk(text, "xX") != NULL) /* Java does not accept strtod's hex form */
         return false;
     *ret = value;
     return true;
 }
 
-/* As Java's String.trim() sees it. */
+/* Whether Java's String.trim() removes the character. */
 static bool is_trimmed(char c)
 {
     return (unsigned char)c <= ' ';

@@ -1,8 +1,8 @@
-/* Views: a pointer and a length into memory of another owner, without NUL.
+/* String views: a pointer and a length into borrowed memory, not NUL-terminated.
  *
- * `at == NULL` is the null value of the wire protocol; an empty string has a non-NULL `at`.
- * A view lives as long as what it points into (usually: the frame of the request).  What outlives that is
- * copied by the module that keeps it. */
+ * `at == NULL` is the wire protocol's null; an empty string has a non-NULL `at`. A view is valid as long
+ * as the memory it points into, usually the request's frame. A module that needs the string for longer
+ * copies it. */
 #ifndef PENSTOCK_COMMON_STR_H
 #define PENSTOCK_COMMON_STR_H
 
@@ -45,7 +45,7 @@ static inline bool str_is_null(struct str s)
     return s.at == NULL;
 }
 
-/* Same bytes; null equals only null. */
+/* Compares the bytes. Null equals only null. */
 static inline bool str_equal(struct str a, struct str b)
 {
     if (a.at == NULL || b.at == NULL)
@@ -58,14 +58,15 @@ static inline bool str_equal_text(struct str a, const char *text)
     return str_equal(a, str_of(text));
 }
 
-/* memcmp order, then length; null first. */
+/* Orders by memcmp, then by length. Null sorts first. */
 int str_compare(struct str a, struct str b);
 
-/* A malloc'ed, NUL-terminated copy; NULL when s is null or memory is out. */
+/* Returns a malloc'ed, NUL-terminated copy, or NULL if `s` is null or the allocation fails. */
 char *str_dup(struct str s);
 
-/* Items with a separator and perhaps spaces between them: takes the next one, trimmed, off `list`, which is
- * null after the last.  False: there is none.  "" is one empty item, unless it has gone through str_items. */
+/* Removes the next item from a delimited list and returns it, trimmed, in *ret. `list` becomes null after
+ * the last item. Returns false if `list` is null. "" counts as one empty item unless it was passed through
+ * str_items. */
 bool str_next_part(struct str *list, char separator, struct str *ret);
 
 static inline bool str_next_item(struct str *list, struct str *ret)
@@ -80,12 +81,14 @@ static inline struct str str_items(struct str list)
     return list.length == 0 ? str_null() : list;
 }
 
-/* 64-bit hash of the bytes, seeded per process (hostile names cannot aim for one bucket). */
+/* Returns a 64-bit hash that is seeded per process, so that an attacker cannot choose names for one
+ * bucket. */
 uint64_t str_hash(struct str s);
 
-/* Decimal, optional sign, whole string; false (and *ret untouched) on anything else or overflow. */
+/* Parses the whole string as a decimal integer with an optional sign. Returns false and leaves *ret
+ * unchanged on a syntax error or overflow. */
 bool str_parse_i64(struct str s, int64_t *ret);
-/* A finite decimal number, whole string. */
+/* Parses the whole string as a finite decimal number. */
 bool str_parse_double(struct str s, double *ret);
 
 #endif

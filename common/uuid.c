@@ -6,7 +6,7 @@
 
 static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
-#define RESERVED_IDS 100 /* Kafka keeps the ids below for itself */
+#define RESERVED_IDS 100 /* Kafka reserves the ids below this */
 
 bool uuid_is_zero(const struct uuid *uuid)
 {
@@ -32,7 +32,7 @@ struct uuid uuid_random(void)
     do {
         ssize_t got = getrandom(uuid.bytes, sizeof uuid.bytes, 0);
 
-        BUG_ON(got != (ssize_t)sizeof uuid.bytes); /* up to 256 bytes never come short (getrandom(2)) */
+        BUG_ON(got != (ssize_t)sizeof uuid.bytes); /* getrandom(2) never returns short for up to 256 bytes */
         uuid.bytes[6] = (uint8_t)((uuid.bytes[6] & 0x0f) | 0x40);
         uuid.bytes[8] = (uint8_t)((uuid.bytes[8] & 0x3f) | 0x80);
         uuid_format(&uuid, text);

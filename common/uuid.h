@@ -1,5 +1,4 @@
-/* 128-bit identifiers as Kafka has them: 16 bytes on the wire, 22 characters of unpadded URL-safe base64 in
- * text. */
+/* Kafka's 128-bit UUIDs: 16 bytes on the wire, and 22 characters of unpadded URL-safe base64 as a string. */
 #ifndef PENSTOCK_COMMON_UUID_H
 #define PENSTOCK_COMMON_UUID_H
 
@@ -16,17 +15,17 @@ static inline bool uuid_equal(const struct uuid *a, const struct uuid *b)
     return memcmp(a->bytes, b->bytes, sizeof a->bytes) == 0;
 }
 
-/* All bytes 0: "no id". */
+/* The all-zero UUID means "no id". */
 bool uuid_is_zero(const struct uuid *uuid);
 
-/* Version 4 from the kernel's generator.  Never one of Kafka's reserved ids (upper half 0, lower half < 100)
- * and its text never starts with '-' (org.apache.kafka.common.Uuid). */
+/* Returns a version 4 UUID from the kernel's generator. As in org.apache.kafka.common.Uuid, it is never a
+ * reserved id (upper half 0, lower half < 100) and its string form never starts with '-'. */
 struct uuid uuid_random(void);
 
 /* Writes 22 characters and a NUL. */
 void uuid_format(const struct uuid *uuid, char text[UUID_TEXT_LENGTH + 1]);
 
-/* False when the text is not exactly 22 characters of the alphabet (a trailing "==" is accepted). */
+/* Returns false unless `text` is exactly 22 characters of the alphabet, optionally followed by "==". */
 bool uuid_parse(struct str text, struct uuid *ret);
 
 #endif

@@ -1,7 +1,7 @@
-/* Kafka's variable-length integers: 7 bits a byte, least significant group first, top bit = "more follows".
- *
- * Protocol lengths are unsigned; record fields are zig-zag signed.  A 32-bit value takes at most 5 bytes, a
- * 64-bit value at most 10; longer forms are rejected (clients/.../utils/ByteUtils.java). */
+/* Kafka's variable-length integers: 7 bits per byte, least significant group first, with the top bit set
+ * if more bytes follow. Protocol lengths are unsigned; record fields are signed and zig-zag encoded. A
+ * 32-bit value takes at most 5 bytes and a 64-bit value at most 10. Longer forms are rejected, as in
+ * Kafka's ByteUtils.java. */
 #ifndef PENSTOCK_COMMON_VARINT_H
 #define PENSTOCK_COMMON_VARINT_H
 
@@ -21,7 +21,7 @@ static inline int64_t zigzag_decode(uint64_t v)
     return (int64_t)(v >> 1) ^ -(int64_t)(v & 1);
 }
 
-/* Writes 1 to 10 bytes, returns how many. */
+/* Writes 1 to 10 bytes and returns their number. */
 static inline size_t uvarint_store(uint8_t *to, uint64_t v)
 {
     size_t n = 0;
@@ -40,7 +40,7 @@ static inline size_t uvarint_size(uint64_t v)
 }
 
 /* Reads one value of at most `bytes_max` bytes (VARINT32_BYTES_MAX or VARINT_BYTES_MAX) from [at, end).
- * Returns the bytes read; 0 when the input ends too early or the value is too long. */
+ * Returns the number of bytes read, or 0 if the input is truncated or the value is too long. */
 static inline size_t uvarint_load(const uint8_t *at, const uint8_t *end, size_t bytes_max, uint64_t *ret)
 {
     size_t room = (size_t)(end - at);

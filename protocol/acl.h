@@ -1,6 +1,5 @@
-/* Access control entries (ACLs) as data: a principal may, or may not, do something to a resource from a host.
- *
- * All numbers are Kafka's, on the wire and in the metadata; 0 is "unknown" everywhere. */
+/* Access control entries (ACLs). An entry allows or denies a principal an operation on a resource from a
+ * host. All codes are Kafka's, on the wire and in the metadata log; 0 always means "unknown". */
 #ifndef PENSTOCK_PROTOCOL_ACL_H
 #define PENSTOCK_PROTOCOL_ACL_H
 
@@ -9,10 +8,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Kafka's codes (AclOperation), but for the first. */
+/* Kafka's AclOperation codes, plus ACL_NOTHING. */
 enum acl_operation {
-    ACL_NOTHING = -1, /* free to all, or allowed by what was asked before */
-    ACL_ALL = 2,      /* of entries alone: nobody asks for it */
+    ACL_NOTHING = -1, /* needs no permission, or an earlier check covers it */
+    ACL_ALL = 2,      /* only in entries; never the operation being authorized */
     ACL_READ = 3,
     ACL_WRITE = 4,
     ACL_CREATE = 5,
@@ -26,21 +25,21 @@ enum acl_operation {
     ACL_TWO_PHASE_COMMIT = 15,
 };
 
-/* What is asked about, in Kafka's codes (ResourceType).  Entries may also be about delegation tokens (6) and
- * users (7). */
+/* The resource types that the broker authorizes, with Kafka's ResourceType codes. Entries may also refer
+ * to delegation tokens (6) and users (7). */
 enum acl_resource {
     ACL_TOPIC = 2,
     ACL_GROUP = 3,
-    ACL_CLUSTER = 4, /* there is one, of the name ACL_CLUSTER_NAME */
+    ACL_CLUSTER = 4, /* the only such resource is named ACL_CLUSTER_NAME */
     ACL_TXN_ID = 5,
 };
 
 #define ACL_CLUSTER_NAME STR_LITERAL("kafka-cluster")
 
 enum acl_pattern {
-    ACL_MATCH = 2,    /* of filters: whatever covers the name */
-    ACL_LITERAL = 3,  /* the resource of this name; "*": every one */
-    ACL_PREFIXED = 4, /* all whose names begin so */
+    ACL_MATCH = 2,    /* only in filters: any pattern that covers the name */
+    ACL_LITERAL = 3,  /* the resource with this name; "*" matches all */
+    ACL_PREFIXED = 4, /* all resources whose names have this prefix */
 };
 
 enum acl_permission {
@@ -48,7 +47,7 @@ enum acl_permission {
     ACL_ALLOW = 3,
 };
 
-#define ACL_ANY            1 /* of filters, for each of the four */
+#define ACL_ANY            1 /* only in filters; valid for all four codes */
 #define ACL_ANYBODY        "User:*"
 #define ACL_EVERYWHERE     "*"
 #define ACL_EVERY_NAME     "*"
@@ -63,14 +62,15 @@ struct acl {
     int8_t permission;
     struct str name;
     struct str principal; /* "User:alice" */
-    struct str host;      /* as principals have it (principal.h), or "*" */
+    struct str host;      /* in the format of principal.h, or "*" */
 };
 
-/* A filter is an entry with ACL_ANY and null texts for what does not matter.  The others are compared
- * exactly: one for READ does not find an entry for ACL_ALL. */
+/* A filter is an entry with ACL_ANY and null strings as wildcards. Its other fields are compared exactly,
+ * so a filter for ACL_READ does not match an entry for ACL_ALL. */
 bool acl_fits(const struct acl *acl, const struct acl *filter);
 
-/* The four kinds of numbers in an entry, and Kafka's names for them: "TOPIC", "PREFIXED", "READ", "DENY". */
+/* The four codes in an entry. Their values have Kafka's names, such as "TOPIC", "PREFIXED", "READ",
+ * "DENY". */
 enum acl_field {
     ACL_FIELD_RESOURCE,
     ACL_FIELD_PATTERN,
@@ -79,7 +79,7 @@ enum acl_field {
 };
 
 bool acl_code_is_known(enum acl_field field, int code);
-const char *acl_code_name(enum acl_field field, int code); /* "UNKNOWN": none of ours */
-int acl_code_of(enum acl_field field, struct str name);    /* 0: no such name */
+const char *acl_code_name(enum acl_field field, int code); /* "UNKNOWN" for an unknown code */
+int acl_code_of(enum acl_field field, struct str name);    /* 0 for an unknown name */
 
 #endif

@@ -127,6 +127,6 @@ int16_t api_request_header_version(const struct api *api, int16_t version)
 int16_t api_response_header_version(const struct api *api, int16_t version)
 {
     if (api->key == API_API_VERSIONS)
-        return 0; /* a client that does not know our versions yet must be able to read it (KIP-511) */
+        return 0; /* a client must be able to read it before it knows the broker's versions (KIP-511) */
     return message_is_flexible(api->response, version) ? 1 : 0;
 }

@@ -1,5 +1,5 @@
-/* The list of Kafka's APIs: keys, names, schemas, header versions.  What the broker serves is
- * broker/api/dispatch.c. */
+/* Kafka's APIs: keys, names, schemas and header versions. broker/api/dispatch.c lists the APIs that the
+ * broker serves. */
 #ifndef PENSTOCK_PROTOCOL_API_H
 #define PENSTOCK_PROTOCOL_API_H
 
@@ -18,14 +18,14 @@ struct api {
     const struct message_schema *response;
 };
 
-/* NULL: no such key. */
+/* Returns NULL for an unknown key. */
 const struct api *api_find(int16_t key);
-/* In ascending order of keys; NULL after the last. */
+/* Enumerates the APIs in key order; returns NULL after the last. Only tests call this. */
 const struct api *api_at(size_t index);
 
-/* 1, or 2 (with tags) for flexible versions. */
+/* Returns 2 (with tagged fields) for flexible versions, otherwise 1. */
 int16_t api_request_header_version(const struct api *api, int16_t version);
-/* 0, or 1 (with tags) for flexible versions; always 0 for ApiVersions. */
+/* Returns 1 (with tagged fields) for flexible versions, otherwise 0. Always returns 0 for ApiVersions. */
 int16_t api_response_header_version(const struct api *api, int16_t version);
 
 #endif

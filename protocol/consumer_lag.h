@@ -1,14 +1,13 @@
-/* Consumer lag: the one definition behind the command line, the JSON API and the metrics.
- *
- * Pure functions; any thread. */
+/* Consumer lag, defined once for the command line, the JSON API and the metrics. Pure functions; any
+ * thread. */
 #ifndef PENSTOCK_PROTOCOL_CONSUMER_LAG_H
 #define PENSTOCK_PROTOCOL_CONSUMER_LAG_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#define LAG_STALLED_S  60    /* with unread records and without a commit */
-#define LAG_HEALTHY_MS 30000 /* several commit intervals of the usual clients */
+#define LAG_STALLED_S  60    /* time with unread records and no commit */
+#define LAG_HEALTHY_MS 30000 /* several commit intervals of a typical client */
 
 /* A group's committed offset in one partition, and the partition's range.  Each is -1 when not known. */
 struct consumer_offsets {
@@ -17,9 +16,10 @@ struct consumer_offsets {
     int64_t end;   /* high watermark */
 };
 
-/* The offset at which the group resumes: deleted records are skipped. */
+/* Returns the offset at which the group resumes, skipping deleted records. */
 int64_t consumer_first_unread(struct consumer_offsets offsets);
-/* Offsets from there to the end; -1: nothing is committed, or the range is not known. */
+/* Returns the distance from the first unread offset to the end, or -1 if nothing is committed or the range
+ * is unknown. */
 int64_t consumer_lag(struct consumer_offsets offsets);
 
 /* The sum over several partitions.  Start with LAG_TOTAL_INIT. */
@@ -40,7 +40,8 @@ struct lag_evidence {
     int64_t waiting_s; /* for how long the group has had unread records and has not committed */
 };
 
-/* "keeping up", "behind", "stalled", "stopped", "no commits", "empty" or "unknown"; static. */
+/* Returns a static string: "keeping up", "behind", "stalled", "stopped", "no commits", "empty" or
+ * "unknown". */
 const char *lag_verdict(const struct lag_evidence *evidence);
 
 #endif

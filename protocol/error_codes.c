@@ -15,7 +15,7 @@ static const struct error errors[] = {
 };
 #undef ERROR
 
-/* The list is dense from -1 on. */
+/* The codes are consecutive, starting at -1. */
 static const struct error *find_error(int16_t code)
 {
     if (code < -1 || code + 1 >= (int)(sizeof errors / sizeof errors[0]))

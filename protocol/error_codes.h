@@ -1,4 +1,4 @@
-/* Kafka's error codes, one list for names, numbers and texts. */
+/* Kafka's error codes. Names, numbers and messages all come from error_codes.def. */
 #ifndef PENSTOCK_PROTOCOL_ERROR_CODES_H
 #define PENSTOCK_PROTOCOL_ERROR_CODES_H
 
@@ -11,11 +11,11 @@ enum kafka_error {
 };
 #undef ERROR
 
-/* "OFFSET_OUT_OF_RANGE"; "UNKNOWN" outside the list. */
+/* Returns a name such as "OFFSET_OUT_OF_RANGE", or "UNKNOWN" for an unknown code. */
 const char *kafka_error_name(int16_t code);
-/* A sentence for people, ours. */
+/* Returns a readable message. The wording is Penstock's, not Kafka's. */
 const char *kafka_error_text(int16_t code);
-/* Whether a client may simply try again. */
+/* Returns whether a client may retry the request. */
 bool kafka_error_is_retriable(int16_t code);
 
 #endif

@@ -2,7 +2,7 @@
 
 #include "protocol/api.h"
 
-/* Kafka defines no header tags: they are skipped, but must be well-formed. */
+/* Kafka defines no tagged fields for headers. They are skipped, but must be well-formed. */
 static void skip_tags(struct wire_reader *reader)
 {
     uint32_t count = wire_read_uvarint(reader);
@@ -27,7 +27,7 @@ enum pst_status request_header_decode(struct wire_reader *reader, struct request
     header.api_version = (int16_t)wire_read_u16(reader);
     header.correlation_id = (int32_t)wire_read_u32(reader);
     header.client_id = STR_LITERAL("");
-    length = (int16_t)wire_read_u16(reader); /* this form also in v2 */
+    length = (int16_t)wire_read_u16(reader); /* an int16 length, even in header v2 */
     if (length < -1)
         wire_fail(reader, PST_INVALID);
     if (length > 0) {

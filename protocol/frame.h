@@ -1,4 +1,5 @@
-/* Frames: int32 length, header, body.  Request headers v1 and v2, response headers v0 and v1. */
+/* A frame is an int32 length, a header and a body. This module handles request headers v1 and v2, and
+ * response headers v0 and v1. */
 #ifndef PENSTOCK_PROTOCOL_FRAME_H
 #define PENSTOCK_PROTOCOL_FRAME_H
 
@@ -10,13 +11,13 @@ struct request_header {
     int16_t api_key;
     int16_t api_version;
     int32_t correlation_id;
-    struct str client_id; /* null in the frame: "" */
+    struct str client_id; /* a null client id decodes as "" */
 };
 
-/* Reads the header in front of a request body.  An unknown key or version is read as header
- * version 1.  PST_TRUNCATED, PST_INVALID. */
+/* Decodes a request header. An unknown API key or version is decoded as header v1. Returns PST_TRUNCATED
+ * or PST_INVALID on bad input. */
 MUST_CHECK enum pst_status request_header_decode(struct wire_reader *reader, struct request_header *ret);
-/* The header version follows from key and version; the client id may be null. */
+/* The API key and version determine the header version. The client id may be null. */
 void request_header_encode(const struct request_header *header, struct buf *out);
 
 MUST_CHECK enum pst_status response_header_decode(int16_t api_key, int16_t version,

@@ -85,7 +85,8 @@ enum health_check health_of_disk(const struct disk_facts *disk)
     return CHECK_PASSED;
 }
 
-/* A broker reserves at most a hundredth of the disk, and accepts records again at a tenth above that. */
+/* A broker reserves at most 1% of the disk, and accepts records again when free space is 10% above the
+ * reserve. */
 bool disk_is_within_reserve(int64_t total_bytes, int64_t free_bytes)
 {
     int64_t reserve = total_bytes / 100 < DISK_RESERVE_DEFAULT ? total_bytes / 100 : DISK_RESERVE_DEFAULT;
@@ -93,7 +94,7 @@ bool disk_is_within_reserve(int64_t total_bytes, int64_t free_bytes)
     return total_bytes > 0 && free_bytes >= 0 && free_bytes < reserve + reserve / 10;
 }
 
-/* Replicas that a reassignment adds are not missed yet. */
+/* Replicas that a reassignment is adding do not count as missing from the ISR. */
 enum health_check health_of_partition(const struct isr_facts *partition)
 {
     if (!partition->has_leader)

@@ -1,14 +1,13 @@
-/* What counts as a problem, and how bad it is: the one definition behind `penstock cluster status`,
- * `penstock doctor`, the console's overview and the metrics.  Each of them gathers the facts it can see.
- *
- * Pure functions; any thread. */
+/* The health checks and their severity, defined once for `penstock cluster status`, `penstock doctor`, the
+ * console's overview and the metrics. Each caller gathers the facts that it can see. Pure functions; any
+ * thread. */
 #ifndef PENSTOCK_PROTOCOL_HEALTH_REPORT_H
 #define PENSTOCK_PROTOCOL_HEALTH_REPORT_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* The worst first. */
+/* Ordered from most to least severe. */
 enum health_check {
     CHECK_DIR_FAILED,
     CHECK_DISK_FULL,
@@ -34,14 +33,14 @@ enum health_level {
     HEALTH_LEVEL_BAD,      /* some records cannot be read or written, or no failover is possible */
 };
 
-/* All zero: no problem. */
+/* A zeroed report has no problems. */
 struct health_report {
     int64_t counts[CHECK_COUNT]; /* of directories, partitions or nodes that fail each check */
     bool is_incomplete;          /* a check could not be made */
 };
 
 #define HEALTH_TEXT_BYTES    160
-#define HEALTH_SILENCE_MS    10000                /* after which a controller counts as down */
+#define HEALTH_SILENCE_MS    10000                /* a controller that is silent this long is down */
 #define DISK_RESERVE_DEFAULT (INT64_C(100) << 20) /* penstock.log.dirs.reserve.bytes */
 
 /* CHECK_PASSED is not counted. */
@@ -50,7 +49,7 @@ enum health_level health_report_level(const struct health_report *report);
 
 enum health_level health_check_level(enum health_check check);
 const char *health_check_name(enum health_check check); /* "disk_full", for programs */
-/* "2 partitions have no leader ...", with what to do next. */
+/* Writes a message such as "2 brokers are down", with advice if there is any. */
 void health_check_describe(enum health_check check, int64_t count, char to[HEALTH_TEXT_BYTES]);
 
 struct disk_facts {
@@ -61,12 +60,13 @@ struct disk_facts {
 };
 
 enum health_check health_of_disk(const struct disk_facts *disk);
-/* For clients, which are not told `is_full`: whether a broker with the default reserve may be refusing. */
+/* Returns whether a broker with the default reserve may be refusing produce requests. For clients, which
+ * cannot see `is_full`. */
 bool disk_is_within_reserve(int64_t total_bytes, int64_t free_bytes);
 
 struct isr_facts {
     bool has_leader;
-    int64_t replicas; /* with those that a reassignment adds */
+    int64_t replicas; /* including replicas that a reassignment is adding */
     int64_t adding;
     int64_t in_sync;
     int64_t min_in_sync; /* min.insync.replicas; 1 if not known */

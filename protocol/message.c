@@ -23,8 +23,8 @@ static bool is_pointer_struct(const struct message_field *field)
     return field->type == MESSAGE_STRUCT && !field->array && is_nullable(field);
 }
 
-/* A tag that may be null, and whose absence does not mean null but a struct of defaults.  Where other structs
- * have -1 for null, tags have 0. */
+/* Returns true for a nullable tagged struct whose absence means a struct of defaults rather than null.
+ * Tagged structs encode null as 0, while other structs use -1. */
 static bool is_struct_when_absent(const struct message_field *field)
 {
     return field->tag >= 0 && is_pointer_struct(field) && !field->default_null;
@@ -190,7 +190,7 @@ static bool is_default_struct(const struct message_schema *schema, const void *m
 struct decoding {
     struct wire_reader *reader;
     struct arena *arena;
-    enum pst_status status; /* the arena's failure; the reader keeps its own */
+    enum pst_status status; /* an allocation failure; the reader has its own status */
     int16_t version;
     bool flexible;
 };
@@ -204,7 +204,8 @@ static void fail_decoding(struct decoding *d, enum pst_status status)
     wire_fail(d->reader, PST_INVALID);
 }
 
-/* Length of a string, bytes, records or array: -1 for null.  `wide`: int32 in old versions, else int16. */
+/* Reads the length of a string, bytes, records or array; -1 means null. In non-flexible versions the
+ * length is an int32 if `wide`, otherwise an int16. */
 static int64_t read_length(struct decoding *d, const struct message_field *field, bool wide)
 {
     int64_t length;
@@ -372,7 +373,7 @@ static void decode_tags(struct decoding *d, const struct message_schema *schema,
     uint32_t count = wire_read_uvarint(d->reader);
     int64_t last = -1;
 
-    if (count > wire_left(d->reader) / 2) { /* a tag takes two bytes at least */
+    if (count > wire_left(d->reader) / 2) { /* a tagged field takes at least two bytes */
         wire_fail(d->reader, PST_TRUNCATED);
         return;
     }
@@ -392,7 +393,7 @@ static void decode_tags(struct decoding *d, const struct message_schema *schema,
         }
         last = tag;
         if (field == NULL)
-            continue; /* from a newer peer */
+            continue; /* an unknown tag, from a newer peer */
         inner = wire_reader_of(at, size);
         inside = *d;
         inside.reader = &inner;
@@ -592,7 +593,7 @@ static void encode_field(struct encoding *e, const struct message_field *field, 
         encode_value(e, field, member(field, message));
 }
 
-/* The size stands before the bytes it counts: they are written first, then moved to make room. */
+/* The size precedes the value, so the value is encoded first and then moved to make room. */
 static void encode_tag(struct encoding *e, const struct message_field *field, const void *message)
 {
     uint8_t prefix[VARINT_BYTES_MAX];
@@ -746,7 +747,7 @@ static void json_value(struct buf *out, const struct message_field *field, int16
         else
             json_base64(out, *(const struct str *)at);
         return;
-    case MESSAGE_RECORDS: /* the batches in them are printed by their own readers */
+    case MESSAGE_RECORDS: /* callers print the batches separately */
         buf_append_text(out, ((const struct wire_records *)at)->at == NULL ? "null" : "\"\"");
         return;
     case MESSAGE_STRUCT:

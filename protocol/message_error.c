@@ -6,7 +6,7 @@
 
 #define ERROR_FIELD "errorCode"
 
-/* The field itself, not one of a part.  NULL: the version has none. */
+/* Finds a top-level field. Returns NULL if this version does not have it. */
 static const struct message_field *own_field(const struct message_schema *schema, int16_t version,
                                              enum message_type type, const char *name)
 {
@@ -54,7 +54,8 @@ static bool in_version(const struct message_field *field, int16_t version)
     return version >= field->versions.low && version <= field->versions.high;
 }
 
-/* Whether a struct of this kind has an error code somewhere: of a large answer most has none. */
+/* Returns whether the struct has an error code at any depth. Most of a large response has none and is
+ * skipped. */
 static bool may_have_errors(const struct message_schema *schema, int16_t version)
 {
     for (uint16_t i = 0; i < schema->field_count; i++) {
@@ -76,7 +77,8 @@ static void each_error_of_parts(const struct message_field *field, int16_t versi
 
     if (field->array)
         memcpy(&count, (const uint8_t *)message + field->count_offset, sizeof count);
-    if (field->array || field->null_versions.low <= field->null_versions.high) /* as message.c has them */
+    /* Arrays and nullable structs are stored as pointers, as in message.c. */
+    if (field->array || field->null_versions.low <= field->null_versions.high)
         at = *(const void *const *)(const void *)at;
     for (int32_t i = 0; i < count && at != NULL; i++)
         message_each_error(field->of, version, at + (size_t)i * field->of->size_bytes, found, arg);

@@ -1,4 +1,5 @@
-/* The tables msgc writes and the engine walks; for those two, and the test that fills any message. */
+/* The tables that msgc generates and the message codec interprets. Only those two and the tests'
+ * message_fill use this header. */
 #ifndef PENSTOCK_PROTOCOL_MESSAGE_SCHEMA_H
 #define PENSTOCK_PROTOCOL_MESSAGE_SCHEMA_H
 
@@ -21,7 +22,7 @@ enum message_type {
     MESSAGE_STRUCT,
 };
 
-/* Both ends included; empty when low > high. */
+/* An inclusive range; empty if low > high. */
 struct message_versions {
     int16_t low;
     int16_t high;
@@ -30,23 +31,23 @@ struct message_versions {
 struct message_field {
     const char *name; /* as in Kafka's JSON: camelCase */
     enum message_type type;
-    uint32_t offset;       /* of the member; an array's elements pointer */
+    uint32_t offset;       /* of the C member; for an array, of its pointer */
     uint32_t count_offset; /* of an array's count */
     bool array;
     bool ignorable;
-    bool inflexible; /* keeps the old length form in flexible versions */
+    bool inflexible; /* keeps the non-compact length in flexible versions */
     bool default_null;
     int32_t tag; /* -1: none */
     struct message_versions versions;
     struct message_versions null_versions;
     int64_t default_value;
-    const struct message_schema *of; /* MESSAGE_STRUCT */
+    const struct message_schema *of; /* the nested schema of a MESSAGE_STRUCT */
 };
 
 struct message_schema {
     const char *name;
     uint32_t size_bytes;     /* of the C struct */
-    uint32_t wire_bytes_min; /* no version has a shorter form, at least 1 */
+    uint32_t wire_bytes_min; /* lower bound of the encoded size in any version; at least 1 */
     struct message_versions versions;
     int16_t flexible_from; /* INT16_MAX: never */
     uint16_t field_count;

@@ -1,9 +1,9 @@
-/* msgc: turns one schema file into a C header and its tables.  Host tool, run by make.
+/* msgc compiles a schema file into a C header and its tables. make runs it on the build host.
  *
- *   msgc produce.msg produce.h produce.c
- *   msgc --list schemas.c a.msg b.msg ...    a table of all messages by name
+ *    msgc produce.msg produce.h produce.c
+ *    msgc --list schemas.c a.msg b.msg ...    a table of all messages by name
  *
- * The language is described in protocol/README.md.  Errors name file and line and end the program. */
+ * protocol/README.md describes the schema language. On an error, msgc prints the file and line and exits. */
 #include <ctype.h>
 #include <errno.h>
 #include <stdarg.h>
@@ -39,13 +39,13 @@ struct field {
 
 struct type {
     int line;
-    char name[NAME_MAX_LENGTH];       /* Kafka's */
+    char name[NAME_MAX_LENGTH];       /* as in Kafka */
     char c_name[NAME_MAX_LENGTH * 2]; /* produce_request_topic_produce_data, fetch_request_topic */
     struct versions versions;
     struct field fields[FIELDS_MAX];
     int field_count;
     bool ordered;
-    struct type *next; /* what is used comes before its user */
+    struct type *next; /* each type comes after the types that it uses */
 };
 
 struct message {
@@ -54,7 +54,7 @@ struct message {
     int key;
     struct versions versions;
     int flexible_from;
-    struct type *types; /* the message itself last */
+    struct type *types; /* the message's own type is last */
     struct type **types_end;
     struct type **order; /* while types are being ordered */
     int order_count;
@@ -88,7 +88,7 @@ static const char *base_name(const char *path)
     return slash != NULL ? slash + 1 : path;
 }
 
-/* Reads the next line that has words; false at the end of the file. */
+/* Splits the next non-empty line into words. Returns false at the end of the file. */
 static bool next_line(void)
 {
     while (fgets(line_text, sizeof line_text, input) != NULL) {
@@ -136,7 +136,7 @@ static int parse_number(const char *text, const char *what)
     return (int)value;
 }
 
-/* "none", "3", "3+" or "3-7". */
+/* Parses "none", "3", "3+" or "3-7". */
 static struct versions parse_versions(const char *text)
 {
     struct versions versions = {1, 0};
@@ -175,7 +175,7 @@ static void snake_case(char *to, const char *from)
     *to = '\0';
 }
 
-/* A member name that is not a C or C++ keyword. */
+/* Writes the field's C name, with a trailing underscore if it is a C or C++ keyword. */
 static void member_name(char *to, const struct field *field)
 {
     static const char *const keywords[] = {"default", "operator", "register", "private", "public", "this"};
@@ -215,7 +215,7 @@ static struct type *find_type(const struct message *message, const char *name)
     return NULL;
 }
 
-/* What a type is called after its message: its own name without the message's, or its API's, in front. */
+/* Returns a nested type's name without a leading message or API name. */
 static const char *name_within(const char *own, const char *message)
 {
     static const char *const kinds[] = {"", "_request", "_response"};
@@ -461,7 +461,7 @@ static int bytes_min(const struct message *message, const struct type *type)
 
         if (field->tag >= 0 || field->versions.low > message->versions.low ||
             field->versions.high < message->versions.high)
-            continue; /* some version goes without it */
+            continue; /* absent in some version */
         if (field->array || field->null_versions.low <= field->null_versions.high)
             sum += 1;
         else if (primitive >= 0)
@@ -540,7 +540,7 @@ static int write_tags(FILE *out, const struct type *type)
                 best = i;
         }
         if (best < 0)
-            fail(type->line, "tags of '%s' are not in order", type->name); /* counted above: cannot be */
+            fail(type->line, "tags of '%s' are not in order", type->name); /* unreachable: counted above */
         last = type->fields[best].tag;
         fprintf(out, "%s%d", n > 0 ? ", " : "", best);
     }

@@ -1,6 +1,5 @@
-/* Where a reset moves a group's offset: the one rule behind the command line and the JSON API.
- *
- * The rule is that of kafka-consumer-groups.sh.  Pure functions; any thread. */
+/* Computes the target of a group offset reset, for both the command line and the JSON API. The rules are
+ * those of kafka-consumer-groups.sh. Pure functions; any thread. */
 #ifndef PENSTOCK_PROTOCOL_OFFSET_RESET_H
 #define PENSTOCK_PROTOCOL_OFFSET_RESET_H
 
@@ -9,14 +8,14 @@
 enum offset_reset {
     RESET_EARLIEST,
     RESET_LATEST,
-    RESET_CURRENT, /* the committed offset, or the end where there is none */
+    RESET_CURRENT, /* the committed offset, or the end if there is none */
     RESET_OFFSET,  /* value: the offset */
     RESET_TIME,    /* value: the offset that ListOffsets found for the time; -1: no record is that late */
     RESET_SHIFT,   /* value: how many offsets forward, or back if negative */
 };
 
-/* Sets *ret to the new offset and returns NULL.  Otherwise returns why the partition cannot be reset, as a
- * static text.  Offsets and shifts are limited to the partition's range. */
+/* Sets *ret to the new offset and returns NULL, or returns a static message that says why the partition
+ * cannot be reset. Offsets and shifts are clamped to the partition's range. */
 const char *offset_reset_target(enum offset_reset reset, int64_t value, struct consumer_offsets offsets,
                                 int64_t *ret);
 

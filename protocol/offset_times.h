@@ -1,4 +1,4 @@
-/* What ListOffsets takes in the place of a time. */
+/* The special timestamps of a ListOffsets request. */
 #ifndef PENSTOCK_PROTOCOL_OFFSET_TIMES_H
 #define PENSTOCK_PROTOCOL_OFFSET_TIMES_H
 

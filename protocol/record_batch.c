@@ -26,7 +26,7 @@ enum pst_status record_batch_read_header(const void *bytes, size_t length, struc
     struct record_batch_info info;
     enum pst_status status;
 
-    if (length < RECORD_BATCH_LOG_OVERHEAD + 5) /* up to the magic, where all formats agree */
+    if (length < RECORD_BATCH_LOG_OVERHEAD + 5) /* all formats are the same up to the magic */
         return PST_TRUNCATED;
     ret->magic = header->magic;
     if (header->magic != RECORD_BATCH_MAGIC)
@@ -118,16 +118,16 @@ void record_batch_write_empty(const struct record_batch_info *info, uint8_t to[R
     store_be32(header->crc.bytes, record_batch_crc(to, RECORD_BATCH_HEADER_BYTES));
 }
 
-/* ---- reading records, from memory or piece by piece ---- */
+/* ---- reading records, from memory or incrementally ---- */
 
-/* Bytes of records in order: all in memory, or inflated into a window.  Failure is sticky. */
+/* A stream of record bytes, either all in memory or decompressed through a window. Errors are sticky. */
 struct record_source {
     const uint8_t *at;
     const uint8_t *end;
     int64_t end_position;              /* of `end` in the stream */
     struct decompressor *decompressor; /* NULL: everything is in [at, end) */
     uint8_t *window;
-    size_t inflated_left; /* of the bound */
+    size_t inflated_left; /* bytes that the size limit still allows */
     enum pst_status status;
 };
 
@@ -140,7 +140,7 @@ static void source_fail(struct record_source *source, enum pst_status status)
     source->at = source->end;
 }
 
-/* More bytes into an empty window; false at the end or on failure. */
+/* Refills the empty window. Returns false at the end or on failure. */
 static bool source_refill(struct record_source *source)
 {
     enum pst_status status;
@@ -264,14 +264,14 @@ static enum pst_status source_open(const void *bytes, const struct record_batch_
     return PST_OK;
 }
 
-/* One record without its contents. */
+/* A record's metadata, without key, value and headers. */
 struct record_outline {
     int64_t timestamp_delta;
     int32_t offset_delta;
     bool has_key;
 };
 
-/* The size of a part, which must end before the record does. */
+/* Reads the size of a key, value or header, which must fit in the rest of the record. */
 static int32_t read_size(struct record_source *source, int32_t min, int64_t record_end)
 {
     int64_t size = source_varint(source, VARINT32_BYTES_MAX);
@@ -299,18 +299,19 @@ static void skip_headers(struct record_source *source, int32_t count, int64_t re
     }
 }
 
-/* How far pass_record() may read past the end of a record before it compares ends: attributes, timestamp,
- * offset and the size of the key, each at its longest, take 21. */
+/* How far pass_record() may read past the end of a record before it checks the bounds. Attributes,
+ * timestamp, offset and key size take at most 21 bytes. */
 #define RECORD_SLACK_BYTES 32
 
-/* Steps over a varint and gives it as it stands, not decoded; UINT64_MAX, an odd number, when it is none. */
+/* Reads a varint without zig-zag decoding it. An invalid varint yields UINT64_MAX, which is odd and so
+ * reads as negative. */
 static inline const uint8_t *take_varint(const uint8_t *at, size_t bytes_max, uint64_t *ret)
 {
     if (at[0] < 0x80) {
         *ret = at[0];
         return at + 1;
     }
-    if (at[1] < 0x80) { /* nearly all of the others */
+    if (at[1] < 0x80) { /* two bytes cover nearly all other cases */
         *ret = (at[0] & 0x7fu) | (uint64_t)at[1] << 7;
         return at + 2;
     }
@@ -318,9 +319,9 @@ static inline const uint8_t *take_varint(const uint8_t *at, size_t bytes_max, ui
     return at + uvarint_load(at, at + bytes_max, bytes_max, ret);
 }
 
-#define VARINT_NULL 1u /* -1 before it is decoded; odd numbers are negative */
+#define VARINT_NULL 1u /* -1 in zig-zag encoding, where odd numbers are negative */
 
-/* Steps over bytes that follow their size; false when they do not lie before `end`. */
+/* Skips a size-prefixed field. Returns false if the size is invalid or the field extends past `end`. */
 static inline bool pass_part(const uint8_t **at, const uint8_t *end, uint64_t *ret_size)
 {
     *at = take_varint(*at, VARINT32_BYTES_MAX, ret_size);
@@ -330,8 +331,8 @@ static inline bool pass_part(const uint8_t **at, const uint8_t *end, uint64_t *r
     return true;
 }
 
-/* The fast path for a record that lies whole in memory and is valid.  False: nothing is consumed, and
- * read_outline_carefully() decides. */
+/* The fast path for a valid record that is entirely in memory. Otherwise returns false without consuming
+ * anything, and read_outline_carefully() takes over. */
 static bool pass_record(struct record_source *source, struct record_outline *ret)
 {
     const uint8_t *at = source->at;
@@ -364,13 +365,14 @@ static bool pass_record(struct record_source *source, struct record_outline *ret
     ret->timestamp_delta = zigzag_decode(timestamp_delta);
     ret->offset_delta = (int32_t)zigzag_decode(offset_delta);
     ret->has_key = key_size != VARINT_NULL;
-    source->at =
-        end; /* known since the size was read: the next record need not wait for the end of this one */
+    /* `end` depends only on the size, so the CPU can start the next record before it finishes this
+     * one. */
+    source->at = end;
     return true;
 }
 
-/* Reads past one record, checking its own lengths.  They count the bytes that are there: a varint may be
- * longer than it need be, as with Kafka. */
+/* Skips one record and validates its lengths against the bytes actually read, because Kafka allows a
+ * varint to be longer than necessary. */
 static void read_outline_carefully(struct record_source *source, struct record_outline *ret)
 {
     int64_t record_end = source_varint(source, VARINT32_BYTES_MAX);
@@ -385,7 +387,7 @@ static void read_outline_carefully(struct record_source *source, struct record_o
     if (key > 0)
         source_skip(source, (size_t)key);
     skip_part(source, -1, record_end);
-    /* a header takes two bytes at least: their number is bounded by what is left */
+    /* Each header takes at least two bytes, so the remaining size bounds their count. */
     skip_headers(source, read_size(source, 0, record_end), record_end);
     if (source_position(source) != record_end)
         source_fail(source, PST_CORRUPT);
@@ -397,7 +399,7 @@ static void read_outline(struct record_source *source, struct record_outline *re
         read_outline_carefully(source, ret);
 }
 
-/* A hostile batch may make this overflow: then it wraps, and the caller's bounds catch it. */
+/* A malicious batch can make this overflow. It then wraps, and the caller's range checks reject it. */
 static int64_t offset_of(const struct record_batch_info *info, int64_t delta)
 {
     return (int64_t)((uint64_t)info->base_offset + (uint64_t)delta);

@@ -1,7 +1,7 @@
-/* Record batches, magic 2: the header view, the checks, and the walk over records.
+/* Record batches (magic 2): the header, validation, and iteration over records.
  *
- * Source of the layout: Kafka's DefaultRecordBatch and DefaultRecord; drawn in protocol/README.md.
- * Thread: none of its own, except that a walker belongs to its user. */
+ * The layout follows Kafka's DefaultRecordBatch and DefaultRecord, and is shown in protocol/README.md.
+ * Thread: any; a walker belongs to its caller. */
 #ifndef PENSTOCK_PROTOCOL_RECORD_BATCH_H
 #define PENSTOCK_PROTOCOL_RECORD_BATCH_H
 
@@ -34,10 +34,8 @@ static_assert(sizeof(struct record_batch_header) == 61, "on-disk format");
 static_assert(offsetof(struct record_batch_header, crc) == 17, "on-disk format");
 static_assert(offsetof(struct record_batch_header, attributes) == 21, "on-disk format");
 
-#define RECORD_BATCH_HEADER_BYTES 61u
-#define RECORD_BATCH_LOG_OVERHEAD                                                                            \
-    12u /* base_offset and length: what stands in front of the counted bytes                                 \
-         */
+#define RECORD_BATCH_HEADER_BYTES    61u
+#define RECORD_BATCH_LOG_OVERHEAD    12u /* base_offset and length, which `length` does not count */
 #define RECORD_BATCH_CRC_FROM        21u
 #define RECORD_BATCH_ATTRIBUTES_AT   21u
 #define RECORD_BATCH_MAGIC           2u
@@ -52,7 +50,7 @@ static_assert(offsetof(struct record_batch_header, attributes) == 21, "on-disk f
 #define NO_PRODUCER_ID               (-1)
 #define NO_SEQUENCE                  (-1)
 
-/* The header in host order. */
+/* The decoded header, in host byte order. */
 struct record_batch_info {
     int64_t base_offset;
     int64_t last_offset;
@@ -70,28 +68,29 @@ struct record_batch_info {
     uint8_t magic;
 };
 
-/* Size of the batch that starts at `bytes`, from its first 12 bytes.  PST_TRUNCATED: fewer than 12 are there.
- * PST_CORRUPT: the length field is too small for a header, or over 2 GB.  Reads nothing else. */
+/* Gets the size of the batch at `bytes`, reading only its first 12 bytes. Returns PST_TRUNCATED if there
+ * are fewer than 12, and PST_CORRUPT if the length field is too small for a header or over 2 GB. */
 MUST_CHECK enum pst_status record_batch_size(const void *bytes, size_t length, uint32_t *ret_size_bytes);
 
-/* Reads the header.  PST_TRUNCATED: fewer than 61 bytes; PST_UNSUPPORTED: magic is not 2 (ret->magic is set);
- * PST_CORRUPT: length field impossible.  No CRC. */
+/* Decodes the header without checking the CRC. Returns PST_TRUNCATED if there are fewer than 61 bytes,
+ * PST_UNSUPPORTED if the magic is not 2 (ret->magic is set), and PST_CORRUPT if the length field is
+ * invalid. */
 MUST_CHECK enum pst_status record_batch_read_header(const void *bytes, size_t length,
                                                     struct record_batch_info *ret);
 
-/* Whether the CRC fits; the whole batch (info->size_bytes) must be at `bytes`. */
+/* Returns whether the stored CRC is correct. The whole batch must be at `bytes`. */
 bool record_batch_crc_fits(const void *bytes, size_t size_bytes);
-/* The CRC-32C that a whole batch must have in its header. */
+/* Computes the CRC-32C that belongs in the header of a complete batch. */
 uint32_t record_batch_crc(const void *bytes, size_t size_bytes);
 
-/* In-place patches of a batch that is not published yet. */
+/* This and the next two functions change a batch in place, before readers can see it. */
 void record_batch_set_offsets(void *bytes, int64_t base_offset, int32_t leader_epoch);
-/* LogAppendTime: sets the attribute bit and max_timestamp, recomputes the CRC. */
+/* For LogAppendTime: sets the attribute bit and max_timestamp, and recomputes the CRC. */
 void record_batch_set_append_time(void *bytes, size_t size_bytes, int64_t now_ms);
-/* CreateTime: corrects a wrong max_timestamp (and clears the LogAppendTime bit), recomputes the CRC. */
+/* For CreateTime: corrects max_timestamp, clears the LogAppendTime bit, and recomputes the CRC. */
 void record_batch_set_max_timestamp(void *bytes, size_t size_bytes, int64_t max_timestamp_ms);
 
-/* ---- walking over records ---- */
+/* ---- iterating over records ---- */
 
 struct record_header {
     struct str key;
@@ -110,43 +109,50 @@ struct record {
 
 struct record_walker;
 
-/* Prepares a walk over a whole batch.  Does not check the CRC.  Compressed batches are inflated into memory
- * of the walker, at most inflated_max bytes (PST_FULL: more).  PST_TRUNCATED: the batch is longer than
- * size_bytes; PST_UNSUPPORTED: magic is not 2; PST_CORRUPT: it does not inflate; PST_NOMEM. */
+/* Starts iterating over a complete batch, without checking the CRC. A compressed batch is decompressed
+ * into memory that the walker owns. Errors:
+ * - PST_FULL: the decompressed size exceeds `inflated_max`.
+ * - PST_TRUNCATED: the batch is longer than `size_bytes`.
+ * - PST_UNSUPPORTED: the magic is not 2.
+ * - PST_CORRUPT: the header is invalid or decompression failed.
+ * - PST_NOMEM. */
 MUST_CHECK enum pst_status record_walker_open(const void *bytes, size_t size_bytes, size_t inflated_max,
                                               struct record_walker **ret);
-/* PST_OK: *ret is the next record, views valid until close; PST_EOF: no more, and the batch ended exactly
- * there; PST_CORRUPT: malformed record, wrong count, or trailing bytes. */
+/* Reads the next record, whose views stay valid until the walker is closed. Returns PST_EOF after the last
+ * record, and PST_CORRUPT for a malformed record, a wrong record count or trailing bytes. */
 MUST_CHECK enum pst_status record_walker_next(struct record_walker *walker, struct record *ret);
 void record_walker_close(struct record_walker *walker);
 
-/* Steps through record->raw_headers: pass a copy of it; false at its end.  The walker has checked the bytes.
- */
+/* Iterates over a copy of record->raw_headers, which the walker has validated. Returns false at the end. */
 bool record_header_next(struct str *raw_headers, struct record_header *ret);
 
-/* What must be known of the records before a batch is accepted, found in bounded memory: compressed batches
- * are inflated piece by piece and keys and values are skipped, never stored. */
+/* What the broker needs to know about the records before it accepts a batch. The scan uses bounded memory:
+ * it decompresses incrementally and skips keys and values. */
 struct record_batch_survey {
     int64_t max_timestamp_ms; /* NO_TIMESTAMP when no record has one */
     int64_t min_timestamp_ms;
     int64_t offset_of_max_timestamp_delta; /* offset delta of the first record with the largest timestamp */
-    int32_t first_null_key;                /* index of the first record without key, -1: none */
-    int32_t first_time_outside; /* index of the first record outside the times asked for, -1: none */
+    int32_t first_null_key;                /* index of the first record with a null key, or -1 */
+    int32_t first_time_outside;            /* index of the first record outside the time range, or -1 */
 };
 
-/* PST_CORRUPT: malformed, wrong count, offset deltas not 0, 1, 2..., trailing bytes, or does not inflate.
- * `inflated_max` bounds the inflated size (PST_FULL: more).  PST_NOMEM. */
+/* Validates the records and summarizes them. Errors:
+ * - PST_CORRUPT: a malformed record, a wrong count, offset deltas other than 0, 1, 2..., trailing bytes,
+ *   or failed decompression.
+ * - PST_FULL: the decompressed size exceeds `inflated_max`.
+ * - PST_NOMEM. */
 MUST_CHECK enum pst_status record_batch_survey(const void *bytes, size_t size_bytes, size_t inflated_max,
                                                int64_t time_min_ms, int64_t time_max_ms,
                                                struct record_batch_survey *ret);
 
-/* The first record with timestamp >= target_ms: PST_OK, PST_NOT_FOUND, or as record_batch_survey. */
+/* Finds the first record with timestamp >= target_ms. Returns PST_OK, PST_NOT_FOUND, or an error of
+ * record_batch_survey. */
 MUST_CHECK enum pst_status record_batch_find_time(const void *bytes, size_t size_bytes, size_t inflated_max,
                                                   int64_t target_ms, int64_t *ret_offset,
                                                   int64_t *ret_timestamp_ms);
 
-/* What is left of a batch without its records: offsets, producer and sequences.  Legal in a log, never sent
- * by a producer. */
+/* Writes the batch without its records, keeping its offsets, producer and sequences. An empty batch is
+ * valid in a log, but producers never send one. */
 void record_batch_write_empty(const struct record_batch_info *info, uint8_t to[RECORD_BATCH_HEADER_BYTES]);
 
 #endif

@@ -7,15 +7,15 @@
 
 struct record_batch_builder {
     struct record_batch_settings settings;
-    struct buf batch;  /* header, then records in plain form */
-    struct buf packed; /* header, then records compressed */
+    struct buf batch;  /* header and uncompressed records */
+    struct buf packed; /* header and compressed records */
     int32_t count;
     int64_t base_timestamp_ms;
     int64_t max_timestamp_ms;
     int64_t last_offset;
 };
 
-/* A batch is at most what its int32 length can say. */
+/* The int32 length field limits the size of a batch. */
 #define BATCH_BYTES_MAX ((size_t)INT32_MAX - RECORD_BATCH_LOG_OVERHEAD)
 
 struct record_batch_builder *record_batch_builder_new(void)
@@ -40,7 +40,8 @@ void record_batch_builder_free(struct record_batch_builder *builder)
 
 #define KEPT_BYTES 65536u
 
-/* Keeps the memory for the next batch, but not what a single large one needed among smaller ones. */
+/* Keeps the memory for the next batch, unless it is large and the last batch used less than a quarter of
+ * it. */
 static void start_over(struct buf *buf)
 {
     if (buf->capacity > KEPT_BYTES && buf->capacity / 4 > buf->length)

@@ -1,6 +1,5 @@
-/* Puts record batches of magic 2 together, record by record.
- *
- * Thread: a builder belongs to its user. */
+/* Builds record batches (magic 2), one record at a time.
+ * Thread: a builder belongs to its caller. */
 #ifndef PENSTOCK_PROTOCOL_RECORD_BATCH_BUILDER_H
 #define PENSTOCK_PROTOCOL_RECORD_BATCH_BUILDER_H
 
@@ -10,7 +9,7 @@ struct record_batch_builder;
 
 struct record_batch_settings {
     enum compress_codec codec;
-    int compress_level;        /* COMPRESS_LEVEL_DEFAULT, or the codec's own */
+    int compress_level;        /* COMPRESS_LEVEL_DEFAULT, or a level of the codec */
     uint16_t attributes;       /* RECORD_BATCH_TRANSACTIONAL, _CONTROL, ...; the codec is added */
     int64_t delete_horizon_ms; /* with RECORD_BATCH_DELETE_HORIZON */
     int64_t base_offset;
@@ -18,35 +17,36 @@ struct record_batch_settings {
     int64_t producer_id; /* NO_PRODUCER_ID: none */
     int16_t producer_epoch;
     int32_t base_sequence;
-    size_t size_max; /* bytes of uncompressed batch the builder may hold */
+    size_t size_max; /* limit on the uncompressed batch, in bytes */
 };
 
-/* A builder is reused: reset starts the next batch and keeps the memory.  NULL: out of memory. */
+/* Returns NULL if out of memory. A builder is reusable: reset starts the next batch and keeps the memory. */
 struct record_batch_builder *record_batch_builder_new(void);
 void record_batch_builder_free(struct record_batch_builder *builder);
 void record_batch_builder_reset(struct record_batch_builder *builder,
                                 const struct record_batch_settings *settings);
-/* Appends a record with the next offset.  PST_FULL: nothing was appended, the batch would exceed size_max;
- * only the first record may exceed it.  PST_NOMEM. */
+/* Appends a record with the next offset. Returns PST_FULL and appends nothing if the batch would exceed
+ * size_max; only the first record may exceed it. May also return PST_NOMEM. */
 MUST_CHECK enum pst_status record_batch_builder_add(struct record_batch_builder *builder,
                                                     int64_t timestamp_ms, struct str key, struct str value,
                                                     const struct record_header *headers,
                                                     int32_t header_count);
-/* The same with an explicit offset (compaction, recompression): offsets must rise. */
+/* The same with an explicit offset, for compaction and recompression. Offsets must increase. */
 MUST_CHECK enum pst_status record_batch_builder_add_at(struct record_batch_builder *builder, int64_t offset,
                                                        int64_t timestamp_ms, struct str key, struct str value,
                                                        const struct record_header *headers,
                                                        int32_t header_count);
 int32_t record_batch_builder_count(const struct record_batch_builder *builder);
-/* Bytes of the batch so far, uncompressed, header included. */
+/* Returns the uncompressed size of the batch so far, including the header. */
 size_t record_batch_builder_size(const struct record_batch_builder *builder);
-/* Producer identity known only when the batch is closed (idempotent producers). */
+/* For idempotent producers, whose id, epoch and sequence are known only when the batch is closed. */
 void record_batch_builder_set_producer(struct record_batch_builder *builder, int64_t producer_id,
                                        int16_t producer_epoch, int32_t base_sequence);
-/* The batch reaches to this offset, though records at its end were left out (compaction: the last sequence of
- * its producer must not change). */
+/* Extends the batch to this offset although its last records were dropped. Compaction needs this, because
+ * the producer's last sequence number must not change. */
 void record_batch_builder_set_last_offset(struct record_batch_builder *builder, int64_t last_offset);
-/* Compresses, writes header and CRC; *ret is valid until the next reset.  Needs at least one record. */
+/* Compresses the records and writes the header and CRC. The batch must have at least one record. *ret is
+ * valid until the next reset. */
 MUST_CHECK enum pst_status record_batch_builder_finish(struct record_batch_builder *builder, struct str *ret);
 
 #endif

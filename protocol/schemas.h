@@ -1,4 +1,5 @@
-/* Every message by name, for tools and tests that handle any of them (the dump command, vectors, fuzzing). */
+/* A table of all message schemas, for code that handles any message: `penstock dump`, test vectors,
+ * fuzzers. */
 #ifndef PENSTOCK_PROTOCOL_SCHEMAS_H
 #define PENSTOCK_PROTOCOL_SCHEMAS_H
 

@@ -3,7 +3,7 @@
 #include "common/crc32c.h"
 #include "protocol/record_batch.h"
 
-/* The record of a marker; its lengths are zig-zag numbers of one byte. */
+/* The record of a marker. Its lengths are one-byte zig-zag varints. */
 struct marker_record {
     uint8_t length;
     uint8_t attributes;

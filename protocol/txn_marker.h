@@ -10,17 +10,19 @@ struct txn_marker {
     int64_t producer_id;
     int32_t coordinator_epoch;
     int16_t producer_epoch;
-    int16_t version; /* transaction.version: from 2 on the epoch is above that of the records.  Not stored */
-    bool commit;     /* false: abort */
+    /* transaction.version, not stored. From version 2 on, the marker's epoch is higher than the records'
+     * epoch. */
+    int16_t version;
+    bool commit; /* false: abort */
 };
 
 #define TXN_MARKER_BYTES 78u
 
-/* The batch, without offsets. */
+/* Encodes the batch; the log assigns its offset later. */
 void txn_marker_encode(const struct txn_marker *marker, int64_t now_ms, uint8_t to[TXN_MARKER_BYTES]);
-/* Reads the record of a control batch that is whole and checked: all but the producer, which is in the
- * batch's header, and the version.  False: it is no transaction marker (raft control records, unknown types).
- */
+/* Reads `commit` and `coordinator_epoch` from a complete, validated control batch. The producer id and
+ * epoch are in the batch header and are not set. Returns false if the batch is not a transaction marker
+ * (Raft control records, unknown types). */
 bool txn_marker_read(const void *bytes, size_t size_bytes, struct txn_marker *ret);
 
 #endif

@@ -1,7 +1,7 @@
-/* Reads integers and bytes that came from a peer or a file; failure is sticky.
+/* Reads integers and bytes that came from a peer or a file.
  *
- * After the first failure every read yields zeros or null and `status` keeps its first value, so a caller may
- * read many fields and check once. */
+ * Errors are sticky: after the first one, every read returns zero or NULL and `status` does not change, so
+ * the caller may read many fields and check once. */
 #ifndef PENSTOCK_PROTOCOL_WIRE_H
 #define PENSTOCK_PROTOCOL_WIRE_H
 
@@ -30,7 +30,7 @@ static inline size_t wire_left(const struct wire_reader *r)
     return (size_t)(r->end - r->at);
 }
 
-/* Marks the reader failed (the first cause stays) and empty. */
+/* Records the error, unless there is one already, and discards the remaining input. */
 static inline void wire_fail(struct wire_reader *r, enum pst_status cause)
 {
     if (r->status == PST_OK)
@@ -38,7 +38,7 @@ static inline void wire_fail(struct wire_reader *r, enum pst_status cause)
     r->at = r->end;
 }
 
-/* size bytes, or NULL. */
+/* Returns the next `size` bytes, or NULL on failure. */
 static inline const uint8_t *wire_read_bytes(struct wire_reader *r, size_t size)
 {
     const uint8_t *at = r->at;
@@ -79,7 +79,7 @@ static inline uint64_t wire_read_u64(struct wire_reader *r)
     return at == NULL ? 0 : load_be64(at);
 }
 
-/* At most 5 bytes, as the protocol's lengths and tags. */
+/* Reads a varint of at most 5 bytes, as used for the protocol's lengths and tags. */
 static inline uint32_t wire_read_uvarint(struct wire_reader *r)
 {
     uint64_t v = 0;

@@ -1,6 +1,5 @@
-/* How long things took, by 12 fixed bounds: small enough to have one for each kind of request.
- *
- * One thread notes, any thread reads. */
+/* A coarse latency histogram with 12 fixed bounds, small enough to keep one per request type.
+ * Thread: one thread records; any thread may read. */
 #ifndef PENSTOCK_COMMON_METER_DURATIONS_H
 #define PENSTOCK_COMMON_METER_DURATIONS_H
 
@@ -11,8 +10,8 @@
 /* In microseconds, ascending. */
 extern const int64_t duration_bounds_us[DURATION_BOUNDS];
 
-/* Zeros are none.  counts[i]: those up to bound i and above the one before; the last: all that took longer.
- */
+/* A zeroed struct is empty. counts[i] counts the durations above bound i - 1 and up to bound i. The last
+ * element counts those above every bound. */
 struct durations {
     _Atomic uint64_t counts[DURATION_BOUNDS + 1];
     _Atomic uint64_t sum_us;
@@ -20,14 +19,14 @@ struct durations {
 
 void durations_note(struct durations *durations, int64_t duration_us);
 
-/* Those of several. */
+/* The sum of several histograms. */
 struct duration_sums {
     uint64_t counts[DURATION_BOUNDS + 1];
     uint64_t count;
     uint64_t sum_us;
 };
 void duration_sums_add(struct duration_sums *sums, const struct durations *durations);
-/* So many percent took no longer, in seconds, as Prometheus reckons it; NAN: there were none. */
+/* Returns the percentile in seconds, interpolated as Prometheus does, or NAN if the histogram is empty. */
 double duration_sums_quantile(const struct duration_sums *sums, double percent);
 
 #endif

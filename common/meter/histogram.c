@@ -1,6 +1,7 @@
 #include "common/meter/histogram.h"
 
-/* Values below HISTOGRAM_STEPS have a bucket each; above, every power of two has HISTOGRAM_STEPS buckets. */
+/* Each value below HISTOGRAM_STEPS has its own bucket. Above that, each power of two has HISTOGRAM_STEPS
+ * buckets. */
 static unsigned histogram_bucket(uint64_t value)
 {
     unsigned octave = 0;

@@ -1,6 +1,6 @@
-/* Counts durations into buckets that are never wider than 1/64 of the value, in fixed memory.
- *
- * Thread: its user's.  Unit: microseconds, from 0 to about 18 minutes; longer ones count as that. */
+/* A fixed-size latency histogram whose buckets are never wider than 1/64 of their value. The range is 0 to
+ * about 18 minutes, in microseconds; longer durations count as the maximum.
+ * Thread: only the owner. */
 #ifndef PENSTOCK_COMMON_METER_HISTOGRAM_H
 #define PENSTOCK_COMMON_METER_HISTOGRAM_H
 
@@ -11,7 +11,7 @@
 #define HISTOGRAM_BUCKETS  (HISTOGRAM_STEPS * HISTOGRAM_OCTAVES)
 #define HISTOGRAM_US_LIMIT ((uint64_t)HISTOGRAM_STEPS << (HISTOGRAM_OCTAVES - 1))
 
-/* Zeros are an empty one. */
+/* A zeroed struct is an empty histogram. */
 struct histogram {
     uint64_t buckets[HISTOGRAM_BUCKETS];
     uint64_t count;
@@ -21,10 +21,10 @@ struct histogram {
 
 /* Negative durations count as 0. */
 void histogram_add(struct histogram *histogram, int64_t duration_us);
-/* Upper edge of the bucket below which `percent` (0 to 100) of the durations lie, never above the maximum; 0
- * when empty. */
+/* Returns the upper edge of the bucket that holds the percentile (0 to 100), capped at the largest
+ * duration recorded. Returns 0 if the histogram is empty. */
 uint64_t histogram_percentile(const struct histogram *histogram, double percent);
-/* How many lasted at most limit_us; those in the bucket that limit_us divides count as longer. */
+/* Returns the number of durations up to `limit_us`. A bucket that straddles the limit is not counted. */
 uint64_t histogram_count_to(const struct histogram *histogram, uint64_t limit_us);
 
 #endif

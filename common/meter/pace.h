@@ -1,18 +1,19 @@
-/* Limits work to an amount a second, summed over all that share the pace.  The caller locks it. */
+/* A throttle that limits the combined work of all its callers to an amount per second. The callers do the
+ * locking. */
 #ifndef PENSTOCK_COMMON_METER_PACE_H
 #define PENSTOCK_COMMON_METER_PACE_H
 
 #include <stdint.h>
 
 struct pace {
-    double ahead;  /* done so far ahead of the rate */
+    double ahead;  /* the amount done in excess of the rate */
     int64_t at_us; /* when `ahead` was computed */
 };
 
 #define PACE_WAIT_US_MAX ((int64_t)1 << 50)
 
-/* Call after `amount` more was done; returns how long to wait before the next.  Call again with 0 while
- * waiting, to follow a rate that changes. */
+/* Records that `amount` more work was done, and returns how long to wait before doing more. To follow a
+ * changing rate, call again with 0 while waiting. */
 static inline int64_t pace_wait_us(struct pace *pace, int64_t now_us, uint64_t amount, double per_second)
 {
     double wait_us;

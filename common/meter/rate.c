@@ -52,8 +52,7 @@ int32_t rate_excess_ms(struct rate *rate, const struct rate_window *window, doub
     }
     elapsed_ms = now_ms - begun_ms;
     full = elapsed_ms / window->sample_ms;
-    if (full <
-        window->samples - 1) /* a client that has just begun is measured as if it had been quiet before */
+    if (full < window->samples - 1) /* Measure a new client as if it had been idle before. */
         elapsed_ms += (window->samples - 1 - full) * window->sample_ms;
     if (elapsed_ms == 0)
         elapsed_ms = 1;

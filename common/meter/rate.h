@@ -1,7 +1,6 @@
-/* How fast something is used up, as Kafka measures it: amounts are summed in samples of equal length, and the
- * rate is that of the last samples together.
- *
- * Thread: its owner's.  Times are those of one clock that never goes back. */
+/* A sampled rate, measured as in Kafka: amounts are summed in samples of equal length, and the rate is
+ * computed over the most recent samples.
+ * Thread: only the owner. All times come from one monotonic clock. */
 #ifndef PENSTOCK_COMMON_METER_RATE_H
 #define PENSTOCK_COMMON_METER_RATE_H
 
@@ -14,23 +13,23 @@ struct rate_window {
 
 struct rate_sample {
     int64_t start_ms;
-    int64_t last_ms; /* when something was added */
+    int64_t last_ms; /* time of the last addition */
     double sum;
 };
 
 struct rate {
     unsigned current;
-    unsigned count; /* of samples that have been used */
+    unsigned count; /* samples in use */
     struct rate_sample samples[];
 };
 
-/* One more than the window has: the oldest may reach into it. */
+/* There is one more sample than the window has, because the oldest may partly overlap the window. */
 #define RATE_BYTES(window) (sizeof(struct rate) + ((window)->samples + 1) * sizeof(struct rate_sample))
 
-/* A rate begins as RATE_BYTES of zeros.  `amount` may be negative, to take something back. */
+/* A new rate is RATE_BYTES zero bytes. A negative `amount` undoes an earlier addition. */
 void rate_add(struct rate *rate, const struct rate_window *window, double amount, int64_t now_ms);
-/* For how long nothing may be added until the rate is down to the limit (per second) again; 0: it is within.
- */
+/* Returns the throttle time: how long nothing may be added until the rate falls to `limit` per second.
+ * Returns 0 if the rate is within the limit. */
 int32_t rate_excess_ms(struct rate *rate, const struct rate_window *window, double limit, int64_t now_ms);
 
 #endif

@@ -1,6 +1,5 @@
-/* What may be used now of an allowance that grows with time, up to a bound, and can be overdrawn.
- *
- * Thread: its owner's. */
+/* A token bucket whose balance may go negative.
+ * Thread: only the owner. */
 #ifndef PENSTOCK_COMMON_METER_TOKEN_BUCKET_H
 #define PENSTOCK_COMMON_METER_TOKEN_BUCKET_H
 
@@ -10,7 +9,7 @@
 
 struct token_bucket {
     double tokens;
-    int64_t filled_ms; /* when they were last counted, by a clock that never goes back */
+    int64_t filled_ms; /* monotonic time of the last refill */
 };
 
 #define TOKEN_BUCKET_FULL                                                                                    \
@@ -19,9 +18,10 @@ struct token_bucket {
         .tokens = INFINITY                                                                                   \
     }
 
-/* `limit` tokens a second come in, up to those of `burst_ms`.  Takes `cost` of them, even below zero; a
- * strict one refuses (false) while there are less than none.  *ret_wait_ms: until there are none less than
- * zero again. */
+/* Refills at `limit` tokens per second, up to `burst_ms` worth of them, then takes `cost` tokens even if
+ * the balance goes negative. If `strict` and the balance is already negative, takes nothing and returns
+ * false. *ret_wait_ms is the time until the balance is back at zero; it is 0 after a successful strict
+ * call. */
 bool token_bucket_take(struct token_bucket *bucket, double limit, int64_t burst_ms, double cost, bool strict,
                        int64_t now_ms, int32_t *ret_wait_ms);
 

@@ -1,6 +1,5 @@
-/* Time comes through a seam: domain code never calls time() or clock_gettime() itself.
- *
- * Any thread may read a clock.  Tests use a manual clock and move it by hand. */
+/* The clock interface. Code whose behaviour depends on time reads it through a struct clock, so that tests
+ * can substitute a manual clock. Any thread may read a clock. */
 #ifndef PENSTOCK_COMMON_OS_CLOCK_H
 #define PENSTOCK_COMMON_OS_CLOCK_H
 
@@ -8,8 +7,8 @@
 #include <stdint.h>
 
 struct clock {
-    int64_t (*wall_ms)(const struct clock *clock);      /* since 1970-01-01 UTC, as Kafka's timestamps */
-    int64_t (*monotonic_us)(const struct clock *clock); /* never goes back; origin unspecified */
+    int64_t (*wall_ms)(const struct clock *clock);      /* since 1970-01-01 UTC, like Kafka's timestamps */
+    int64_t (*monotonic_us)(const struct clock *clock); /* never decreases; the origin is unspecified */
 };
 
 extern const struct clock real_clock;

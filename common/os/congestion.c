@@ -15,7 +15,7 @@ struct congestion congestion_choose(const char *wanted, const char *by_default)
 
     if (wanted != NULL && wanted[0] != '\0') {
         snprintf(chosen.initial, sizeof chosen.initial, "%s", wanted);
-    } else if (strncmp(by_default, "bbr", 3) == 0) { /* there are several versions of it */
+    } else if (strncmp(by_default, "bbr", 3) == 0) { /* also matches later BBR versions */
         snprintf(chosen.initial, sizeof chosen.initial, "%s", UNPACED);
         snprintf(chosen.remote, sizeof chosen.remote, "%s", by_default);
     }
@@ -59,8 +59,8 @@ static bool are_same(const struct sockaddr_storage *a, const struct sockaddr_sto
            ((const struct sockaddr_in *)b)->sin_addr.s_addr;
 }
 
-/* A client that connects to an address of its own machine does it from that address or from a loopback one,
- * unless it asks for another. */
+/* A client that connects to an address of its own machine uses that address or a loopback address as its
+ * source, unless it binds to another. */
 static bool is_on_this_machine(int fd, const struct sockaddr_storage *peer)
 {
     struct sockaddr_storage own = {0};

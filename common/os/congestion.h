@@ -1,27 +1,29 @@
-/* TCP congestion control of connections.
+/* Chooses the TCP congestion control algorithm of connections.
  *
- * bbr paces what it sends.  Over loopback this gains nothing and doubles the processor time, and a connection
- * that begins with bbr is paced for as long as it lives, whatever it is given later.  So where bbr is the
- * kernel's default, all connections begin with another one, and those with other machines get bbr back. */
+ * BBR paces its packets. Over loopback this gains nothing and doubles the CPU time, and a connection that
+ * starts with BBR stays paced even if its algorithm is changed later. So if BBR is the kernel's default,
+ * all connections start with another algorithm, and connections to other machines switch back to BBR. */
 #ifndef PENSTOCK_COMMON_OS_CONGESTION_H
 #define PENSTOCK_COMMON_OS_CONGESTION_H
 
 #include <sys/socket.h>
 
-#define CONGESTION_BYTES 16 /* of a name, with its NUL */
+#define CONGESTION_BYTES 16 /* an algorithm's name and its NUL */
 
 struct congestion {
-    char initial[CONGESTION_BYTES]; /* for sockets before they listen or connect; "": as it is */
-    char remote[CONGESTION_BYTES];  /* for connections with other machines; "": as they began */
+    char initial[CONGESTION_BYTES]; /* set before listen or connect; "": leave unchanged */
+    char remote[CONGESTION_BYTES];  /* set on connections to other machines; "": leave unchanged */
 };
 
-/* `wanted`: by the user, for all connections; NULL or "": none.  `by_default`: by the kernel. */
+/* `wanted` is the algorithm configured for all connections, or NULL or "" if none is. `by_default` is the
+ * kernel's default. */
 struct congestion congestion_choose(const char *wanted, const char *by_default);
-/* "" when the kernel does not tell. */
+/* Gets the kernel's default algorithm, or "" if the kernel does not report it. */
 void congestion_default(char ret[static CONGESTION_BYTES]);
 
-void congestion_set(int fd, const char *name); /* "": nothing happens */
-/* For a new connection with `peer`.  No system call unless bbr is the kernel's default. */
+void congestion_set(int fd, const char *name); /* does nothing if `name` is "" */
+/* Switches a new connection back to the default if `peer` is on another machine. Makes no system call
+ * unless BBR is the kernel's default. */
 void congestion_restore(const struct congestion *congestion, int fd, const struct sockaddr_storage *peer);
 
 #endif

@@ -1,15 +1,15 @@
-/* Places where a test can hold a thread up, so that a rare race happens every time.
+/* Points where a test can delay a thread, so that a rare race happens every time.
  *
- * The shipped programs never set the hook, and a point costs them one predictable branch.  penstockd-faults
- * sets it from $PENSTOCK_DELAYS (tests/faults/delays.c); a unit test sets it to run the other side of a race.
- * No lock is held at a point. */
+ * The shipped programs never set the hook, and a point costs them one predictable branch. penstockd-faults
+ * sets it from $PENSTOCK_DELAYS (tests/faults/delays.c); a unit test sets it to run the other side of a
+ * race. No lock is held at a point. */
 #ifndef PENSTOCK_COMMON_OS_DELAY_POINT_H
 #define PENSTOCK_COMMON_OS_DELAY_POINT_H
 
 #include <stddef.h>
 
 enum delay_point {
-    DELAY_BEFORE_APPEND, /* the caller has checked that this broker leads; nothing is appended yet */
+    DELAY_BEFORE_APPEND, /* after the leadership check, before the append */
     DELAY_PRODUCE,       /* between a client's append and its acknowledgement */
     DELAY_COORDINATOR,   /* the same in __consumer_offsets and __transaction_state */
     DELAY_MARKER,        /* the same for a transaction marker in any other topic */

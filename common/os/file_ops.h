@@ -1,9 +1,9 @@
-/* The seam between the log and the file system: every call that changes or syncs a file goes through it.
+/* The interface between the log and the file system. Every call that changes or syncs a file goes through
+ * it.
  *
- * posix_files is the real thing; tests put a table of their own in between to fail a call, or to lose and
- * tear writes that were not synced.  All functions return 0 (or a count) or -1 with errno, like the calls
- * they stand for; short counts are possible.  Reading needs no seam: readers use pread/sendfile on the
- * descriptor. */
+ * posix_files is the real implementation. Tests substitute their own table to fail a call, or to lose or
+ * tear unsynced writes. Like the system calls, the functions return 0 or a count, or -1 with errno; short
+ * writes are possible. Reads bypass the table and use pread or sendfile on the descriptor. */
 #ifndef PENSTOCK_COMMON_OS_FILE_OPS_H
 #define PENSTOCK_COMMON_OS_FILE_OPS_H
 
@@ -25,34 +25,33 @@ struct file_ops {
     int (*unlink)(const char *path);
     int (*mkdir)(const char *path, mode_t mode);
     int (*rmdir)(const char *path);
-    /* Shared, to read and write; NULL with errno on failure. */
+    /* Creates a shared read-write mapping. Returns NULL and sets errno on failure. */
     void *(*map)(int fd, off_t offset, size_t length);
     int (*unmap)(void *at, size_t length);
-    /* MADV_POPULATE_WRITE: EFAULT instead of a signal. */
+    /* MADV_POPULATE_WRITE, which fails with EFAULT where a store would raise SIGBUS. */
     int (*populate)(void *at, size_t length);
-    int (*sync_range)(int fd, off_t offset, off_t length); /* start writeback, no durability */
+    int (*sync_range)(int fd, off_t offset, off_t length); /* starts writeback; not durable */
 };
 
 extern const struct file_ops posix_files;
 
-/* Writes the parts, none of them empty, one after the other; continues after short counts and EINTR.  Uses
- * `parts` up.  0 to IOV_MAX of them. */
+/* Writes 0 to IOV_MAX non-empty parts in order, retrying after short writes and EINTR. Modifies `parts`. */
 MUST_CHECK enum pst_status file_write_parts(const struct file_ops *files, int fd, struct iovec *parts,
                                             int count, off_t offset);
 
-/* Writes all of it, continuing after short counts and EINTR. */
+/* Writes all the bytes, retrying after short writes and EINTR. */
 MUST_CHECK enum pst_status file_write_all(const struct file_ops *files, int fd, const void *bytes,
                                           size_t length, off_t offset);
 
-/* Replaces `path` by a file with these bytes so that a crash leaves the old or the new one, never a mix:
- * writes path.tmp, fsync, rename, fsync of the directory. */
+/* Replaces the file atomically, so that a crash leaves either the old or the new content: writes PATH.tmp,
+ * syncs it, renames it and syncs the directory. */
 MUST_CHECK enum pst_status file_replace(const struct file_ops *files, const char *path, struct str content);
 
-/* fsync of a directory, so that names made, renamed or removed in it are durable. */
+/* Syncs a directory, so that entries created, renamed or removed in it are durable. */
 MUST_CHECK enum pst_status file_sync_dir(const struct file_ops *files, const char *path);
 
-/* The whole file in a malloc'ed block with a NUL after it.  PST_FULL: longer than length_max;
- * PST_INVALID: not a regular file. */
+/* Reads the whole file into a malloc'ed, NUL-terminated block. Returns PST_FULL if the file is longer than
+ * `length_max`, and PST_INVALID if it is not a regular file. */
 MUST_CHECK enum pst_status file_read_all(const char *path, size_t length_max, char **ret, size_t *ret_length);
 
 #endif

@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define LINE_BYTES_MAX 2048 /* longer lines are cut: one write, below PIPE_BUF */
+#define LINE_BYTES_MAX 2048 /* longer lines are truncated, so each is one write below PIPE_BUF */
 
 _Atomic int logger_level = LOGGER_INFO;
 static _Atomic int logger_fd = 2;
@@ -102,7 +102,8 @@ void logger_set_json(bool json)
     atomic_store(&logger_json, json);
 }
 
-/* Whether this line may go out; *ret_suppressed: how many did not in the last window. */
+/* Returns whether the rate limit allows this line. For the first line of a second, *ret_suppressed is the
+ * number of lines suppressed before it. */
 static bool site_admits(struct logger_site *site, int64_t now_s, unsigned *ret_suppressed)
 {
     int64_t window_s = atomic_load(&site->window_s);
@@ -118,13 +119,13 @@ static bool site_admits(struct logger_site *site, int64_t now_s, unsigned *ret_s
     return false;
 }
 
-/* A line under construction.  Never longer than one write takes whole; what does not fit is left out. */
+/* A line under construction. It always fits one atomic write; text beyond that is dropped. */
 struct line {
     char bytes[LINE_BYTES_MAX];
     size_t length;
 };
 
-#define LINE_END_BYTES 40u /* kept free for what closes a line */
+#define LINE_END_BYTES 40u /* reserved for the end of the line */
 
 static void add_to_line(struct line *line, const char *format, ...) PRINTF_LIKE(2, 3);
 static void add_to_line(struct line *line, const char *format, ...)
@@ -164,8 +165,8 @@ static void add_json_text(struct line *line, struct str text)
     line->bytes[line->length++] = '"';
 }
 
-/* Where the value at the beginning of `text` ends: before " key=", which inside quotes needs a closing one in
- * front. */
+/* Returns the length of the value at the start of `text`. The value ends before the next " key=", which
+ * for a quoted value must follow a closing quote. */
 static size_t value_length(const char *text)
 {
     const char *from = text[0] == '"' ? text + 1 : text;
@@ -179,7 +180,7 @@ static size_t value_length(const char *text)
     return strlen(text);
 }
 
-/* Whether the key's value is printed with %s, or stands in quotes. */
+/* Returns whether the key's value is printed with %s or is quoted. */
 static bool is_text(const char *format, struct str key)
 {
     for (const char *at = format; at != NULL; at = strchr(at, ' ')) {
@@ -201,8 +202,8 @@ static bool is_literal(struct str value)
     return str_parse_i64(value, &number) || str_equal_text(value, "true") || str_equal_text(value, "false");
 }
 
-/* The pairs of "key=value key=\"value with blanks\"" as members of an object.  The format decides their
- * types: a topic's name is text, though it may be 2024. */
+/* Converts "key=value key=\"value with spaces\"" to JSON fields. The format decides their types, so a
+ * topic named 2024 is still a string. */
 static void add_json_pairs(struct line *line, const char *text, const char *format)
 {
     while (*text != '\0' && line->length < LINE_BYTES_MAX - 4 * LINE_END_BYTES) {
@@ -262,5 +263,5 @@ void logger_event(struct logger_site *site, enum logger_level level, const char 
         add_to_line(&line, json ? ",\"suppressed\":%u" : " suppressed=%u", suppressed);
     add_to_line(&line, json ? "}\n" : "\n");
     written = write(atomic_load(&logger_fd), line.bytes, line.length);
-    (void)written; /* there is no place left to report a failure */
+    (void)written; /* there is nowhere to report a failure */
 }

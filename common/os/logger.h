@@ -1,12 +1,12 @@
-/* The logger prints events for operators, one line each: time, level, event name, key=value pairs.
+/* Logs events for operators, one line each, with time, level, event name and key=value pairs:
  *
- *   2026-11-24T12:00:00.123Z WARN  conn.garbage peer=127.0.0.1:4711 reason="frame too large"
+ *    2026-11-24T12:00:00.123Z WARN  conn.garbage peer=127.0.0.1:4711 reason="frame too large"
  *
- * or the same as a JSON object, with "time", "level" and "event" in front.
+ * In JSON mode each line is an object that starts with "time", "level" and "event".
  *
- * Any thread.  The level is tested before anything is formatted; each call site is limited to a few lines a
- * second and says how many it left out.  Control characters in values are shown as \xNN, so a line
- * stays a line. */
+ * The level is checked before anything is formatted. Each call site is limited to a few lines per second
+ * and reports how many it suppressed. Control characters in values are written as \xNN, so an event never
+ * spans lines. Any thread. */
 #ifndef PENSTOCK_COMMON_OS_LOGGER_H
 #define PENSTOCK_COMMON_OS_LOGGER_H
 
@@ -23,37 +23,37 @@ enum logger_level {
     LOGGER_DEBUG,
 };
 
-/* Per call site, static. */
+/* The rate limit of one call site, in a static variable. */
 struct logger_site {
     _Atomic int64_t window_s; /* the second being counted */
-    _Atomic unsigned lines;   /* in it */
+    _Atomic unsigned lines;   /* lines in that second */
     _Atomic unsigned suppressed;
 };
 
 #define LOGGER_LINES_PER_SECOND 10u
 
-extern _Atomic int logger_level; /* the highest of any logger; LOGGER_INFO at start */
+extern _Atomic int logger_level; /* the highest level of any logger; initially LOGGER_INFO */
 
-void logger_set_level(enum logger_level level);                    /* of root */
+void logger_set_level(enum logger_level level);                    /* of the root logger */
 bool logger_parse_level(const char *name, enum logger_level *ret); /* error, warn, info, debug */
 
-/* An event belongs to the logger its name begins with ("log" of "log.recovery.cut"), else to root, number 0.
- * A logger without a level of its own follows root. */
+/* The first part of an event's name selects its logger ("log" for "log.recovery.cut"). Other events use
+ * the root logger, number 0. A logger without its own level inherits the root's. */
 #define LOGGERS_MAX  32u
 #define LOGGER_UNSET (-100)
 
-void logger_define(const char *const *names, unsigned count); /* before there are other threads */
+void logger_define(const char *const *names, unsigned count); /* call before starting threads */
 unsigned logger_count(void);
 const char *logger_name(unsigned logger);
-int logger_level_of(unsigned logger); /* the one in force */
-/* Any number: below LOGGER_ERROR nothing is printed, above LOGGER_DEBUG everything.  LOGGER_UNSET: as root.
- */
+int logger_level_of(unsigned logger); /* the effective level */
+/* Accepts any level: below LOGGER_ERROR prints nothing, and above LOGGER_DEBUG prints everything.
+ * LOGGER_UNSET inherits the root's level. */
 void logger_set_level_of(unsigned logger, int level);
-void logger_set_fd(int fd); /* 2 at start */
+void logger_set_fd(int fd); /* initially stderr; only tests change it */
 void logger_set_json(bool json);
 
-/* The format gives "key=value key=\"value with blanks\"".  In JSON what it prints with %s is text; other
- * whole numbers, true and false are themselves. */
+/* `format` must produce "key=value key=\"value with spaces\"". In JSON mode, a value that is quoted or
+ * printed with %s is a string. Otherwise integers, true and false keep their type. */
 void logger_event(struct logger_site *site, enum logger_level level, const char *event, const char *format,
                   ...) PRINTF_LIKE(4, 5);
 

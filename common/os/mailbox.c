@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 struct mailbox {
-    _Atomic(struct mail *) newest; /* a stack: pushed by any thread, taken whole by the receiver */
+    _Atomic(struct mail *) newest; /* a stack: any thread pushes, and the receiver takes it all */
     int fd;
 };
 
@@ -68,7 +68,8 @@ void mailbox_post(struct mailbox *box, struct mail *mail)
         mail->next = newest;
     } while (!atomic_compare_exchange_weak_explicit(&box->newest, &newest, mail, memory_order_release,
                                                     memory_order_relaxed));
-    if (newest == NULL) { /* it was empty: the receiver may sleep.  The counter cannot overflow. */
+    /* If the mailbox was empty, the receiver may be asleep. The eventfd counter cannot overflow. */
+    if (newest == NULL) {
         ssize_t written = write(box->fd, &one, sizeof one);
 
         (void)written;
@@ -84,7 +85,7 @@ unsigned mailbox_deliver(struct mailbox *box)
 {
     unsigned count = 0;
     uint64_t counter;
-    ssize_t got = read(box->fd, &counter, sizeof counter); /* before taking: later posts wake again */
+    ssize_t got = read(box->fd, &counter, sizeof counter); /* read first, so later posts wake again */
     struct mail *mail = take_in_order(box);
 
     (void)got;

@@ -11,8 +11,8 @@
 #include <emmintrin.h>
 #endif
 
-/* An ordinary store first reads its cache line from memory; a non-temporal one does not, but needs a fence,
- * which small copies do not repay. */
+/* An ordinary store first reads its cache line from memory. A non-temporal store does not, but it needs a
+ * fence, which costs more than it saves on small copies. */
 #define NON_TEMPORAL_FROM_BYTES 4096u
 #define CACHE_LINE_BYTES        64u
 
@@ -29,7 +29,7 @@ static struct sigaction previous;
 
 static void on_bus_error(int number, siginfo_t *info, void *context)
 {
-    bool is_fault = info->si_code > 0 && info->si_code != BUS_MCEERR_AO; /* else it was sent */
+    bool is_fault = info->si_code > 0 && info->si_code != BUS_MCEERR_AO; /* otherwise a process sent it */
 
     for (struct guard *guard = innermost; is_fault && guard != NULL; guard = guard->outer) {
         if ((uintptr_t)info->si_addr - guard->start < guard->bytes) {
@@ -39,7 +39,7 @@ static void on_bus_error(int number, siginfo_t *info, void *context)
         }
     }
     sigaction(number, &previous, NULL);
-    if (!is_fault) /* a fault repeats itself on return */
+    if (!is_fault) /* a real fault recurs when the handler returns */
         raise(number);
 }
 
@@ -64,7 +64,8 @@ bool mapped_access(const void *mapped, size_t bytes, void (*access)(void *contex
     guard.outer = innermost;
     if (sigsetjmp(guard.fault, 0) != 0) {
         innermost = guard.outer;
-        atomic_thread_fence(memory_order_seq_cst); /* no non-temporal store lands after the caller's repair */
+        /* Keeps pending non-temporal stores from completing after the caller's repair. */
+        atomic_thread_fence(memory_order_seq_cst);
         return false;
     }
     atomic_signal_fence(memory_order_seq_cst);

@@ -1,11 +1,10 @@
-/* Access to the mapped pages of a file that reports a fault instead of dying of it.
+/* Access to a mapped file that returns an error on a fault instead of crashing.
  *
  * The kernel sends SIGBUS to a thread that touches a page which lies beyond the end of its file, cannot be
- * read from the device or cannot be given a block.  The functions below turn that signal into a result, with
- * no system call unless the fault happens.  A SIGBUS at any other address or moment goes to the handler that
- * was there before, and so ends the process by default.
- *
- * Threads: any thread that does not block SIGBUS. */
+ * read from the device or cannot be given a block. The functions below turn that signal into a result,
+ * with no system call unless the fault happens. A SIGBUS at any other address or moment goes to the
+ * previous handler, and so ends the process by default.
+ * Thread: any thread that does not block SIGBUS. */
 #ifndef PENSTOCK_COMMON_OS_MAPPED_COPY_H
 #define PENSTOCK_COMMON_OS_MAPPED_COPY_H
 
@@ -14,8 +13,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Installs the handler of SIGBUS unless it is installed.  The `map` of file_ops calls it, so a process that
- * maps no file keeps its signals as they are. */
+/* Installs the SIGBUS handler if it is not installed yet. posix_files.map calls this, so a process that
+ * maps no file keeps its signal handlers unchanged. */
 void mapped_guard_install(void);
 
 /* Copies into mapped memory; large copies bypass the CPU's caches.  A release store that follows publishes

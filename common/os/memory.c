@@ -9,13 +9,14 @@
 #include <string.h>
 #include <unistd.h>
 
-/* One kind of limit.  `read` gets a group's folder and returns UINT64_MAX if the group has no limit. */
+/* One kind of limit. `read` takes a cgroup's directory and returns UINT64_MAX if the cgroup has no limit. */
 struct group_limit {
-    const char *controller; /* in version 1 of control groups */
+    const char *controller; /* its name in cgroup v1 */
     uint64_t (*read)(const char *folder, bool is_version_1);
 };
 
-/* Returns how many positive numbers, up to two, the file begins with; "max" and -1 are none. */
+/* Reads up to two positive numbers from the start of the file and returns their count. Stops at "max" or
+ * -1. */
 static int read_numbers(const char *folder, const char *name, int64_t ret[2])
 {
     char path[PATH_MAX];
@@ -50,7 +51,7 @@ static uint64_t read_cpu_limit(const char *folder, bool is_version_1)
     return found ? (uint64_t)((numbers[0] - 1) / numbers[1]) + 1 : UINT64_MAX;
 }
 
-/* A line is "0::/group" (version 2) or "4:cpu,cpuacct:/group".  The group is cut, level by level. */
+/* A line is "0::/group" (cgroup v2) or "4:cpu,cpuacct:/group". Walks up to the root by truncating `line`. */
 static uint64_t limit_of_line(char *line, const char *mount, const struct group_limit *kind)
 {
     char *controllers = strchr(line, ':');

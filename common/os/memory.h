@@ -4,18 +4,18 @@
 
 #include <stdint.h>
 
-/* What this process may use: the machine's memory, or less where a control group (a container, a service with
- * MemoryMax=) has a limit.  Reads files of the kernel: for the start.  Any thread. */
+/* Returns the machine's memory, or the cgroup limit (a container, a service with MemoryMax=) if that is
+ * lower. Reads kernel files, so it is meant for startup. Any thread. */
 uint64_t memory_size_bytes(void);
 
-/* The smallest limit of the groups that `groups_path` (/proc/self/cgroup) names and of those above them,
- * below `mount` (/sys/fs/cgroup); UINT64_MAX: none. */
+/* Returns the smallest limit among the cgroups listed in `groups_path` (/proc/self/cgroup) and their
+ * ancestors under `mount` (/sys/fs/cgroup), or UINT64_MAX if there is none. */
 uint64_t memory_limit_of_groups(const char *groups_path, const char *mount);
 
-/* The CPUs of the affinity mask, or fewer where a control group limits CPU time.  Reads files of the kernel.
- * Any thread. */
+/* Returns the number of CPUs in the affinity mask, or the cgroup's CPU quota if that is lower. Reads
+ * kernel files. Any thread. */
 unsigned cpu_count_allowed(void);
-/* As memory_limit_of_groups, in CPUs and rounded up. */
+/* Like memory_limit_of_groups, for the CPU quota, rounded up to whole CPUs. */
 uint64_t cpu_limit_of_groups(const char *groups_path, const char *mount);
 
 #endif

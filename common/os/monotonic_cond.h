@@ -1,5 +1,5 @@
-/* Conditions whose deadlines are times of the monotonic clock: setting the
- * system's clock neither ends a wait nor prolongs it. */
+/* Condition variables with deadlines on the monotonic clock. Setting the system time neither shortens nor
+ * extends a wait. */
 #ifndef PENSTOCK_COMMON_OS_MONOTONIC_COND_H
 #define PENSTOCK_COMMON_OS_MONOTONIC_COND_H
 
@@ -19,7 +19,7 @@ static inline void monotonic_cond_init(pthread_cond_t *cond)
     pthread_condattr_destroy(&attributes);
 }
 
-/* With the lock.  May return early, as pthread_cond_wait.  INT64_MAX: no deadline. */
+/* The caller holds `lock`. May return early, like pthread_cond_wait. A deadline of INT64_MAX means none. */
 static inline void monotonic_cond_wait(pthread_cond_t *cond, pthread_mutex_t *lock, int64_t deadline_us)
 {
     struct timespec until = {.tv_sec = deadline_us / 1000000, .tv_nsec = deadline_us % 1000000 * 1000};
@@ -30,7 +30,7 @@ static inline void monotonic_cond_wait(pthread_cond_t *cond, pthread_mutex_t *lo
         pthread_cond_timedwait(cond, lock, &until);
 }
 
-/* As monotonic_cond_wait, for at most `timeout_us`. */
+/* Like monotonic_cond_wait, but waits for at most `timeout_us`. */
 static inline void monotonic_cond_wait_for(pthread_cond_t *cond, pthread_mutex_t *lock, int64_t timeout_us)
 {
     monotonic_cond_wait(cond, lock, clock_monotonic_us(&real_clock) + timeout_us);

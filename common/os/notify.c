@@ -22,7 +22,7 @@ void notify_service(const char *state)
         return;
     memcpy(address.sun_path, path, length);
     if (path[0] == '@')
-        address.sun_path[0] = '\0'; /* abstract */
+        address.sun_path[0] = '\0'; /* abstract socket namespace */
     fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return;

@@ -1,9 +1,8 @@
-/* Tells systemd, or another supervisor that set NOTIFY_SOCKET, the state of the service. */
+/* Reports the service's state to systemd, or to another supervisor that set NOTIFY_SOCKET. */
 #ifndef PENSTOCK_COMMON_OS_NOTIFY_H
 #define PENSTOCK_COMMON_OS_NOTIFY_H
 
-/* "READY=1", "STOPPING=1", "STATUS=…".  Does nothing without NOTIFY_SOCKET; failures are ignored.
- */
+/* Sends "READY=1", "STOPPING=1" or "STATUS=…". Does nothing without NOTIFY_SOCKET, and ignores failures. */
 void notify_service(const char *state);
 
 #endif

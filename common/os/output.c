@@ -22,7 +22,7 @@ bool output_close(const char *program)
     int reason;
 
     errno = 0;
-    if (fclose(stdout) != 0 && (was_used || errno != EBADF)) /* EBADF: it was closed from the beginning */
+    if (fclose(stdout) != 0 && (was_used || errno != EBADF)) /* EBADF: stdout was never open */
         failed = true;
     reason = first_reason != 0 ? first_reason : errno;
     if (failed && reason != EPIPE)

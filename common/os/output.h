@@ -1,14 +1,15 @@
-/* Standard output of a program that must not lose any of it.  Thread: the main one. */
+/* Detects write errors on standard output, so that no output is lost silently. Thread: the main thread. */
 #ifndef PENSTOCK_COMMON_OS_OUTPUT_H
 #define PENSTOCK_COMMON_OS_OUTPUT_H
 
 #include <stdbool.h>
 
-/* Writes what is buffered.  False: that or an earlier write has failed; output_close will say why. */
+/* Flushes standard output. Returns false if this or an earlier write failed; output_close reports the
+ * reason. */
 bool output_flush(void);
-/* Writes what is buffered and closes standard output, the last thing a program does.  False: output was
- * lost.  The reason (full disk, network file system) is printed on stderr after "PROGRAM: ", unless the
- * reader closed the pipe. */
+/* Flushes and closes standard output; call it just before exiting. Returns false if output was lost. The
+ * reason (a full disk, a network file system) is printed on stderr after "PROGRAM: ", unless the reader
+ * closed the pipe. */
 bool output_close(const char *program);
 
 #endif

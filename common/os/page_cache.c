@@ -7,7 +7,7 @@
 
 #define SAMPLE_STEP_BYTES (128u * 1024)
 
-/* Debian 12's headers are older than the call; its number is the same on every architecture. */
+/* Debian 12's headers predate this system call. Its number is the same on every architecture. */
 #ifndef SYS_cachestat
 #define SYS_cachestat 451
 #endif
@@ -55,6 +55,7 @@ bool page_cache_holds(int fd, int64_t position, size_t length)
         page_bytes = sysconf(_SC_PAGESIZE);
     if (counts.cached < (uint64_t)(last / page_bytes - position / page_bytes + 1))
         return false;
-    return can_read_now(fd,
-                        last); /* pages count from the moment their reading begins; the last one ends last */
+    /* cachestat also counts pages that are still being read. The last page finishes
+     * last. */
+    return can_read_now(fd, last);
 }

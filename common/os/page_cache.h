@@ -1,6 +1,6 @@
-/* Whether bytes of a file are in memory, so that sending or reading them does not wait for the disk.
- *
- * A hint: the pages may be evicted right after.  Any thread, never blocks. */
+/* Tests whether part of a file is in the page cache, so that sending or reading it will not wait for the
+ * disk. The result is only a hint, since the pages may be evicted right afterwards. Any thread; never
+ * blocks. */
 #ifndef PENSTOCK_COMMON_OS_PAGE_CACHE_H
 #define PENSTOCK_COMMON_OS_PAGE_CACHE_H
 
@@ -8,10 +8,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* The whole range; length > 0, within the file. */
+/* Returns whether the whole range is cached. The range must be non-empty and within the file. */
 bool page_cache_holds(int fd, int64_t position, size_t length);
 
-/* The same by reading a byte every 128 KB: what kernels before 6.5 get. */
+/* The fallback for kernels before 6.5: tries a non-blocking read of one byte every 128 KB. */
 bool page_cache_holds_samples(int fd, int64_t position, size_t length);
 
 #endif

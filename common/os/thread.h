@@ -6,8 +6,8 @@
 #include <signal.h>
 #include <stdbool.h>
 
-/* As pthread_create, but the new thread has every signal blocked.  The caller's mask stays as it was.  False:
- * the system refused the thread. */
+/* Like pthread_create, but the new thread has every signal blocked. The caller's mask is unchanged.
+ * Returns false if the thread could not be created. */
 static inline bool thread_start_without_signals(pthread_t *ret, void *(*run)(void *), void *arg)
 {
     sigset_t all, before;

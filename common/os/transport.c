@@ -53,8 +53,8 @@ const char *transport_trouble(const struct transport *transport)
     return trouble == NULL ? strerror(error) : trouble;
 }
 
-/* How many bytes of `scratch` to leave out so that the rest lies in its page as the range lies in the file's:
- * the kernel copies up to half slower where the two differ by little. */
+/* Returns how many bytes of `scratch` to skip so that the buffer has the same offset within its page as
+ * `position`. The kernel's copy is up to 50% slower when the two offsets differ slightly. */
 static size_t like_the_page(const uint8_t *scratch, size_t scratch_bytes, off_t position)
 {
     size_t skip = ((size_t)position - (uintptr_t)scratch) % PAGE_BYTES;
@@ -62,8 +62,8 @@ static size_t like_the_page(const uint8_t *scratch, size_t scratch_bytes, off_t 
     return scratch_bytes < 4 * PAGE_BYTES ? 0 : skip;
 }
 
-/* In steps that stay in the processor's cache between reading and sending.  What the socket does not take has
- * to be read once more. */
+/* Uses steps small enough to stay in the CPU cache between reading and sending. Bytes that the socket does
+ * not accept are read again later. */
 static ssize_t send_read_bytes(struct transport *transport, int file, off_t position, size_t length,
                                uint8_t *scratch, size_t scratch_bytes)
 {
@@ -106,7 +106,8 @@ ssize_t transport_send_file(struct transport *transport, int file, off_t positio
         done = transport->kind->send_file(transport, file, position, length);
         if (done > 0)
             atomic_fetch_add_explicit(&sendfile_bytes, (uint64_t)done, memory_order_relaxed);
-        if (done >= 0 || (errno != EINVAL && errno != ENOSYS)) /* these: not from this file system */
+        /* Both errors mean that the file system does not support sendfile. */
+        if (done >= 0 || (errno != EINVAL && errno != ENOSYS))
             return done;
     }
     return send_read_bytes(transport, file, position, length, scratch, scratch_bytes);

@@ -10,9 +10,9 @@
 struct workers {
     pthread_mutex_t lock;
     pthread_cond_t work;
-    pthread_cond_t idle; /* backlog has become 0 */
+    pthread_cond_t idle; /* signalled when the backlog reaches 0 */
     struct list queue;
-    uint64_t lanes_busy[WORKERS_MAX]; /* one per thread: the lane it runs, 0: none */
+    uint64_t lanes_busy[WORKERS_MAX]; /* per thread: the running job's ordering key, or 0 */
     unsigned thread_count;            /* threads from this index on take no jobs */
     unsigned started;
     _Atomic unsigned backlog;
@@ -35,8 +35,8 @@ static bool lane_is_busy(const struct workers *workers, uint64_t lane)
     return false;
 }
 
-/* The first job whose lane is free; those of a busy lane keep their order, as the scan begins at the
- * oldest. */
+/* Returns the oldest job whose ordering key is free. Scanning from the oldest keeps the jobs of each key
+ * in order. */
 static struct worker_job *next_job(struct workers *workers)
 {
     LIST_FOR_EACH (link, &workers->queue) {
@@ -51,7 +51,7 @@ static struct worker_job *next_job(struct workers *workers)
 static void wake_one(struct workers *workers)
 {
     if (workers->started > workers->thread_count)
-        pthread_cond_broadcast(&workers->work); /* a single signal may reach one that takes no jobs */
+        pthread_cond_broadcast(&workers->work); /* a single signal might wake a surplus thread */
     else
         pthread_cond_signal(&workers->work);
 }
@@ -71,7 +71,8 @@ static void *worker_main(void *arg)
             list_remove(&job->link);
             workers->lanes_busy[start.index] = job->lane;
         }
-        if (has_freed_lane && next_job(workers) != NULL) /* mostly this thread has taken what waited */
+        /* Usually this thread has just taken the job that waited for the freed key. */
+        if (has_freed_lane && next_job(workers) != NULL)
             wake_one(workers);
         has_freed_lane = false;
         if (job == NULL) {
@@ -141,7 +142,7 @@ enum pst_status workers_resize(struct workers *workers, unsigned thread_count)
     while (workers->started < thread_count && status == PST_OK)
         status = start_worker(workers);
     workers->thread_count = thread_count < workers->started ? thread_count : workers->started;
-    pthread_cond_broadcast(&workers->work); /* there may be jobs for threads that were surplus until now */
+    pthread_cond_broadcast(&workers->work); /* threads that were surplus may have jobs now */
     pthread_mutex_unlock(&workers->lock);
     return status;
 }

@@ -1,8 +1,8 @@
-/* A pool of threads for work that may block: fsync, fallocate, populate, unlink, cold reads.
+/* A thread pool for work that may block: fsync, fallocate, populate, unlink, cold reads.
  *
- * A job is a struct that its owner embeds and keeps alive until its function has run; the function runs on a
- * worker and usually ends by posting to the owner's mailbox.  Jobs with the same non-zero `lane` never run at
- * the same time and keep their order (one partition's flushes, one directory's deletions). */
+ * The owner embeds a struct worker_job and keeps it alive until its function has run. The function runs on
+ * a worker and usually ends by posting to the owner's mailbox. Jobs with the same non-zero ordering key
+ * run one at a time, in submission order (one partition's flushes, one directory's deletions). */
 #ifndef PENSTOCK_COMMON_OS_WORKERS_H
 #define PENSTOCK_COMMON_OS_WORKERS_H
 
@@ -14,25 +14,28 @@
 struct workers;
 
 struct worker_job {
-    void (*run)(struct worker_job *job); /* thread: a worker.  May free the job as its last act. */
+    void (*run)(struct worker_job *job); /* runs on a worker; may free the job as its last step */
     uint64_t lane;                       /* 0: any order */
-    struct list link;                    /* the pool's while queued */
+    struct list link;                    /* used by the pool while the job is queued */
 };
 
-/* Names the threads "name-0"...; PST_NOMEM, PST_IO: not all of them could be started. */
+/* Starts threads named "NAME-0" and so on. Returns PST_NOMEM or PST_IO if not all of them could be
+ * started. */
 MUST_CHECK enum pst_status workers_new(const char *name, unsigned thread_count, struct workers **ret);
 #define WORKERS_MAX 256u
 
-/* Any thread.  From now on that many threads work (1 to WORKERS_MAX); surplus ones sleep.  PST_IO, PST_NOMEM:
- * fewer could be started. */
+/* Sets the number of active threads (1 to WORKERS_MAX); surplus threads sleep. Returns PST_IO or PST_NOMEM
+ * if fewer could be started. Any thread. */
 MUST_CHECK enum pst_status workers_resize(struct workers *workers, unsigned thread_count);
-/* Runs everything queued, then joins the threads.  Nothing may be submitted any more.  NULL is fine. */
+/* Runs all queued jobs, then joins the threads. No job may be submitted after the call starts. Accepts
+ * NULL. */
 void workers_free(struct workers *workers);
 /* Any thread.  Never blocks on the work, never fails. */
 void workers_submit(struct workers *workers, struct worker_job *job);
-/* Returns once nothing is queued or running: what the jobs use may then be freed.  Not from a job. */
+/* Waits until no job is queued or running, after which the jobs' data may be freed. Do not call it from a
+ * job. */
 void workers_drain(struct workers *workers);
-/* Jobs waiting or running: for metrics and back-pressure. */
+/* Returns the number of queued and running jobs, for metrics and backpressure. */
 unsigned workers_backlog(const struct workers *workers);
 
 #endif

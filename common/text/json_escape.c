@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-/* The second byte alone can make an overlong form, a surrogate, or a number above U+10FFFF. */
+/* The range of the second byte is enough to rule out overlong forms, surrogates and values above U+10FFFF. */
 size_t utf8_length(const unsigned char *at, size_t left)
 {
     unsigned char low = at[0] == 0xe0 ? 0xa0 : at[0] == 0xf0 ? 0x90 : 0x80;
@@ -62,7 +62,7 @@ size_t json_character(struct str text, char to[JSON_CHARACTER_BYTES_MAX], size_t
     }
 }
 
-/* How many bytes at the start are ASCII that needs no escape. */
+/* Returns the length of the ASCII prefix that needs no escaping. */
 static size_t plain_length(struct str text)
 {
     size_t length = 0;

@@ -1,4 +1,4 @@
-/* Text in JSON strings.  Any thread. */
+/* Escapes strings for JSON. Any thread. */
 #ifndef PENSTOCK_COMMON_TEXT_JSON_ESCAPE_H
 #define PENSTOCK_COMMON_TEXT_JSON_ESCAPE_H
 
@@ -7,14 +7,15 @@
 
 #define JSON_CHARACTER_BYTES_MAX 6u
 
-/* Length of the valid UTF-8 sequence at `at`, where `left` > 0 bytes remain; 0: there is none. */
+/* Returns the length of the UTF-8 sequence at `at`, or 0 if it is invalid. `left` (> 0) bytes are
+ * readable. */
 size_t utf8_length(const unsigned char *at, size_t left);
 
-/* The first character of `text` (not empty) as it stands between quotes; returns how many bytes of `to` it
- * takes and how many of the text it was.  Bytes that are not UTF-8 become \ufffd, one by one. */
+/* Escapes the first character of `text`, which must not be empty. Returns the number of bytes written to
+ * `to`, and sets *ret_used to the number consumed. Each byte of invalid UTF-8 becomes \ufffd. */
 size_t json_character(struct str text, char to[JSON_CHARACTER_BYTES_MAX], size_t *ret_used);
 
-/* The text with its quotes. */
+/* Appends `text` as a quoted JSON string. */
 void json_append_text(struct buf *out, struct str text);
 
 #endif

@@ -27,7 +27,7 @@ static struct str take_path_until(struct str *text, const char *stops)
     return taken;
 }
 
-/* After the opening bracket. */
+/* `text` starts after the opening bracket. */
 static const char *parse_bracket_step(struct str *text, struct json_path_step *step)
 {
     const char *quote = take_path_prefix(text, "'") ? "'" : take_path_prefix(text, "\"") ? "\"" : NULL;
@@ -176,7 +176,7 @@ static void skip_json_container(struct json_reader *reader)
         json_fail(reader, "an object or an array does not end");
 }
 
-/* The states of a member (with a name) or of an array element (with an index). */
+/* Returns the states of an object's field (given a name) or of an array element (given an index). */
 static uint64_t child_states(const struct json_path *path, uint64_t states, struct str name, int64_t index)
 {
     uint64_t next = 0;

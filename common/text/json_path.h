@@ -8,7 +8,7 @@
 #include "common/str.h"
 
 #define JSON_PATH_STEPS_MAX 32
-#define JSON_PATH_DEPTH_MAX 200 /* of the objects and arrays that a path descends into */
+#define JSON_PATH_DEPTH_MAX 200 /* nesting of objects and arrays that a path can descend into */
 
 struct json_path_step {
     struct str name; /* null: an index or a wildcard */
@@ -21,14 +21,15 @@ struct json_path {
     unsigned count;
 };
 
-/* The names are borrowed from `text`.  Returns NULL, or what is wrong as a static text. */
+/* The names are borrowed from `text`. Returns NULL on success, or a static error message. */
 const char *json_path_parse(struct str text, struct json_path *ret);
 
-/* Whether any value that the path selects equals `wanted`: a string without its quotes, a number by its exact
- * decimal value, or true, false or null.  The document is overwritten.
+/* Tests whether any value that the path selects equals `wanted`. Strings are compared without their
+ * quotes, numbers by their exact decimal value, and true, false and null by name. Overwrites the document.
  *
- * PST_OK: yes; PST_NOT_FOUND: no; PST_INVALID: not known, because the document is not JSON or too deep, or
- * because `wanted` would have to be compared with an object or an array. */
+ * Returns PST_OK on a match and PST_NOT_FOUND if there is none. Returns PST_INVALID if the result is
+ * unknown: the document is not JSON or is too deep, or `wanted` would have to be compared with an object
+ * or an array. */
 MUST_CHECK enum pst_status json_path_equals(const struct json_path *path, char *document, size_t length,
                                             struct str wanted);
 

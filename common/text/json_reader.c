@@ -16,7 +16,7 @@ bool json_fail(struct json_reader *reader, const char *problem)
     return false;
 }
 
-/* The next character that is no blank; '\0': none. */
+/* Skips whitespace and returns the next character, or '\0' at the end. */
 static char peek(struct json_reader *reader)
 {
     while (reader->at < reader->end && strchr(" \t\r\n", *reader->at) != NULL && *reader->at != '\0')
@@ -59,7 +59,7 @@ bool json_name(struct json_reader *reader, struct str *ret)
                            : json_fail(reader, "expected a name");
 }
 
-/* Four hexadecimal digits. */
+/* Reads a UTF-16 code unit of four hexadecimal digits. */
 static bool read_unit(struct json_reader *reader, uint32_t *ret)
 {
     *ret = 0;
@@ -73,7 +73,7 @@ static bool read_unit(struct json_reader *reader, uint32_t *ret)
     return true;
 }
 
-/* What follows \u, as UTF-8; two surrogates are one character. */
+/* Decodes the rest of a \u escape to UTF-8. A surrogate pair becomes one character. */
 static bool read_character(struct json_reader *reader, char **to)
 {
     uint32_t c, low;
@@ -165,7 +165,7 @@ bool json_bytes(struct json_reader *reader, struct str *ret)
     return true;
 }
 
-/* Up to what ends a number or a word. */
+/* Reads a number or a literal, up to the next delimiter. */
 static struct str read_json_word(struct json_reader *reader)
 {
     const char *start;

@@ -1,7 +1,8 @@
-/* Reads JSON from a buffer that may be changed: texts are decoded where they stand, so nothing is allocated.
+/* A pull parser for JSON. Strings are decoded in place, so the buffer must be writable and nothing is
+ * allocated.
  *
- * The caller asks for what it expects, member by member.  The first call that meets something else notes a
- * problem; all later ones then return false.  Any thread. */
+ * The caller reads the values that it expects, field by field. The first call that finds something else
+ * sets `problem`, and all later calls return false. Any thread. */
 #ifndef PENSTOCK_COMMON_TEXT_JSON_READER_H
 #define PENSTOCK_COMMON_TEXT_JSON_READER_H
 
@@ -11,30 +12,31 @@ struct json_reader {
     char *at;
     char *end;
     bool after_open;     /* no comma comes before the first item */
-    const char *problem; /* NULL: none; static */
+    const char *problem; /* a static error message; NULL: no error */
 };
 
 struct json_reader json_reader_of(char *at, size_t length);
-/* Into an object ('{') or a list ('['). */
+/* Reads the start of an object ('{') or an array ('['). */
 bool json_enter(struct json_reader *reader, char open);
-/* Whether another item follows.  False: the end ('}' or ']') has been read, or there was a problem. */
+/* Returns true if another item follows. Returns false after reading `close` ('}' or ']'), or after an
+ * error. */
 bool json_more(struct json_reader *reader, char close);
-/* A member's name and its colon. */
+/* Reads a field name and its colon. */
 bool json_name(struct json_reader *reader, struct str *ret);
-/* A text, or null.  The byte after it may be overwritten: with a NUL, say. */
+/* Reads a string or null. The caller may overwrite the byte after the string, for example with a NUL. */
 bool json_text(struct json_reader *reader, struct str *ret);
-/* A text in base64 as the bytes it stands for, or null. */
+/* Reads and decodes a base64 string, or null. */
 bool json_bytes(struct json_reader *reader, struct str *ret);
-/* A whole number. */
+/* Reads an integer. */
 bool json_number(struct json_reader *reader, int64_t *ret);
 bool json_bool(struct json_reader *reader, bool *ret);
-/* Whether null comes next; takes it then.  No problem otherwise. */
+/* Consumes null and returns true if null is next. Any other value is left unread and is not an error. */
 bool json_take_null(struct json_reader *reader);
-/* Anything that is no object and no list. */
+/* Skips any value except an object or an array. */
 bool json_skip(struct json_reader *reader);
-/* Notes a problem of the caller's, a static text; false. */
+/* Records the caller's own error, a static string. Always returns false. */
 bool json_fail(struct json_reader *reader, const char *problem);
-/* Nothing but blanks is left, and there was no problem. */
+/* Returns true if only whitespace remains and no error has occurred. */
 bool json_end(struct json_reader *reader);
 
 #endif

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define DIGITS_MAX 20u /* of 64 bits, with a sign */
+#define DIGITS_MAX 20u /* a 64-bit integer with its sign */
 
 void metric_family(struct buf *to, const char *name, const char *type, const char *help)
 {
@@ -15,7 +15,7 @@ void metric_name(struct buf *to, const char *name)
     buf_append_text(to, name);
 }
 
-/* By hand: a large broker has hundreds of thousands of samples. */
+/* Avoids printf, because a large broker has hundreds of thousands of samples. */
 static void append_number(struct buf *to, int64_t value)
 {
     char digits[DIGITS_MAX];
@@ -33,7 +33,7 @@ static void append_number(struct buf *to, int64_t value)
 
 /* ---- labels ---- */
 
-/* How many bytes the character at the beginning has; 0: it is no UTF-8. */
+/* Returns the length of the first character in bytes, or 0 if it is not valid UTF-8. */
 static size_t label_character_bytes(const uint8_t *at, size_t left)
 {
     static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
@@ -48,7 +48,7 @@ static size_t label_character_bytes(const uint8_t *at, size_t left)
             return 0;
         code = code << 6 | (at[i] & 0x3f);
     }
-    return code < least[length] || code > 0x10ffff || code >> 11 == 0x1b /* half a pair */ ? 0 : length;
+    return code < least[length] || code > 0x10ffff || code >> 11 == 0x1b /* a surrogate */ ? 0 : length;
 }
 
 static bool is_plain(uint8_t byte)

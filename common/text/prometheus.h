@@ -1,4 +1,4 @@
-/* Writes Prometheus' text format, version 0.0.4.  Thread: the buffer's. */
+/* Writes the Prometheus text format, version 0.0.4. Thread: the buffer's owner. */
 #ifndef PENSTOCK_COMMON_TEXT_PROMETHEUS_H
 #define PENSTOCK_COMMON_TEXT_PROMETHEUS_H
 
@@ -7,12 +7,13 @@
 
 #include <stdint.h>
 
-/* Begins a family: its samples follow. */
+/* Writes the HELP and TYPE lines of a metric family. Its samples follow. */
 void metric_family(struct buf *to, const char *name, const char *type, const char *help);
 
-/* A sample is its name, its labels if it has any, and its value. */
+/* Starts a sample. Write its labels next, if any, and then its value. */
 void metric_name(struct buf *to, const char *name);
-/* Any text: bytes that are no UTF-8, which would make Prometheus refuse everything, are written as \xff. */
+/* `value` may hold any bytes. Invalid UTF-8, which would make Prometheus reject the whole scrape, is
+ * written in the form \xff. */
 void metric_label(struct buf *to, const char *label, struct str value);
 void metric_label_number(struct buf *to, const char *label, int64_t value);
 void metric_value(struct buf *to, int64_t value);
@@ -22,11 +23,11 @@ struct metric_tag {
     const char *label;
     struct str value;
 };
-/* The samples of a histogram, each with these labels. */
+/* Writes the samples of a histogram, each with these labels. */
 void metric_durations(struct buf *to, const char *name, const struct metric_tag *tags, unsigned tag_count,
                       const struct duration_sums *sums);
 
-/* A family with a single sample. */
+/* Writes a family with a single sample. */
 void metric_single(struct buf *to, const char *name, const char *type, const char *help, int64_t value);
 
 #endif

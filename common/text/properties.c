@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#define BYTE_ORDER_MARK "\xef\xbb\xbf" /* some editors begin with it */
+#define BYTE_ORDER_MARK "\xef\xbb\xbf" /* some editors write one */
 
 struct cursor {
     const char *at;
@@ -46,7 +46,7 @@ static size_t put_utf8(char *to, unsigned code)
     return 3;
 }
 
-/* After a backslash.  Returns the bytes written. */
+/* Decodes the escape after a backslash. Returns the number of bytes written. */
 static size_t unescape(struct cursor *c, char *to)
 {
     unsigned code = 0;
@@ -72,7 +72,7 @@ static size_t unescape(struct cursor *c, char *to)
         if (c->at < c->end && *c->at == '\n')
             c->at++;
         /* fall through */
-    case '\n': /* the line goes on */
+    case '\n': /* line continuation */
         c->line++;
         skip_blanks(c);
         return 0;
@@ -135,7 +135,7 @@ enum pst_status properties_each(struct str text,
                                 void *arg)
 {
     struct cursor c = {text.at, text.at + text.length, 1};
-    char *key = malloc(text.length + 1); /* unescaping never makes it longer */
+    char *key = malloc(text.length + 1); /* unescaping never makes a string longer */
     char *value = malloc(text.length + 1);
     enum pst_status status = key == NULL || value == NULL ? PST_NOMEM : PST_OK;
 

@@ -10,13 +10,13 @@
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
 
-#define REPEAT_MAX          1000 /* RE2's own */
-#define WORKSPACE_INTS      6000 /* about 1000 states of the automaton at once */
-#define MATCH_DEPTH_MAX     250  /* of the automaton's own recursion (its rewritten patterns need none) */
+#define REPEAT_MAX          1000 /* the same limit as RE2 */
+#define WORKSPACE_INTS      6000 /* about 1000 simultaneous DFA states */
+#define MATCH_DEPTH_MAX     250  /* DFA recursion; translated patterns need none */
 #define HEAP_KIB_MAX        1024
-#define PATTERN_MAX         65536   /* rewritten; longer than any string of the protocol rarely needs */
-#define SEARCH_US_MAX       1000000 /* of CPU time for one subject */
-#define CLOCK_EVERY         256u    /* characters between two readings of the clock */
+#define PATTERN_MAX         65536   /* bytes after translation */
+#define SEARCH_US_MAX       1000000 /* CPU time for one subject */
+#define CLOCK_EVERY         256u    /* characters between two clock reads */
 #define REPAIRED_BYTES_MAX  (512u << 20)
 #define REPAIRED_BYTES_KEPT (1u << 20)
 
@@ -25,7 +25,7 @@ struct regex {
     pcre2_match_data *data;
     pcre2_match_context *context;
     struct buf repaired; /* the subject of a search as valid UTF-8 */
-    unsigned characters; /* that the search has passed */
+    unsigned characters; /* characters searched so far */
     int64_t deadline_us; /* CPU time; 0: the clock has not been read yet */
     int workspace[WORKSPACE_INTS];
 };
@@ -39,7 +39,7 @@ struct translation {
     const char *end;
     struct buf out;
     enum last_item last;
-    const char *error; /* NULL: fine so far */
+    const char *error; /* NULL: no error so far */
 };
 
 static bool refuse_regex(struct translation *t, const char *why)
@@ -70,7 +70,7 @@ static bool is_letter(char c)
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 }
 
-/* Up to `digits_max` digits of the base; -1: none or too large for a character. */
+/* Reads up to `digits_max` digits in `base`. Returns -1 if there are none or the value is above U+10FFFF. */
 static long read_number(struct translation *t, int base, int digits_max)
 {
     static const char digits[] = "0123456789abcdef";
@@ -136,7 +136,7 @@ static void property(struct translation *t, char p)
     buf_printf(&t->out, "\\%c%.*s", p, (int)(t->at - start), start);
 }
 
-/* What follows a backslash, outside and inside of [ ]. */
+/* Translates the escape after a backslash, inside or outside [ ]. */
 static void escape(struct translation *t, bool in_class)
 {
     char c;
@@ -156,7 +156,7 @@ static void escape(struct translation *t, bool in_class)
     } else if (c == 'v') {
         put_character(t, '\v');
     } else if (!in_class && (c == 'A' || c == 'b' || c == 'B' || c == 'z')) {
-        buf_printf(&t->out, "(?:\\%c)", c); /* in a group it may be repeated, as in RE2 */
+        buf_printf(&t->out, "(?:\\%c)", c); /* the group allows repeating it, as RE2 does */
     } else if ((is_letter(c) && !among(c, "dDsSwWafnrt")) || is_digit(c)) {
         refuse_regex(t, "invalid escape sequence");
     } else {
@@ -166,7 +166,7 @@ static void escape(struct translation *t, bool in_class)
     }
 }
 
-/* \Q…\E: each character for itself; t->at is after the Q */
+/* \Q…\E quotes every character; t->at is after the Q */
 static void literal_text(struct translation *t)
 {
     for (; t->at < t->end; t->at++) {
@@ -181,7 +181,7 @@ static void literal_text(struct translation *t)
     }
 }
 
-/* [:alpha:], where it is one; t->at is after the inner [ */
+/* Translates [:alpha:], or returns false if no such class is here; t->at is after the inner [ */
 static bool named_class(struct translation *t)
 {
     const char *close = next_is(t, ':') ? memmem(t->at, (size_t)(t->end - t->at), ":]", 2) : NULL;
@@ -214,7 +214,7 @@ static void character_class(struct translation *t)
                 buf_put_u8(&t->out, '\\');
             buf_put_u8(&t->out, (uint8_t)c);
         }
-        if (set && next_is(t, '-')) { /* no range begins with a set: [\w-.] */
+        if (set && next_is(t, '-')) { /* a class cannot start a range: [\w-.] */
             buf_append_text(&t->out, "\\-");
             t->at++;
         }
@@ -240,7 +240,7 @@ static void group_start(struct translation *t)
     t->at++;
     if (next_is(t, 'P') && t->at + 1 < t->end && t->at[1] == '<')
         t->at++;
-    if (next_is(t, '<')) { /* names are of no use here */
+    if (next_is(t, '<')) { /* capture names are not needed */
         start = ++t->at;
         while (t->at < t->end && (is_letter(*t->at) || is_digit(*t->at) || *t->at == '_'))
             t->at++;
@@ -260,7 +260,7 @@ static void group_start(struct translation *t)
     buf_append(&t->out, start, (size_t)(t->at - start));
 }
 
-/* -1: no digit there; above REPEAT_MAX the value does not matter. */
+/* Returns -1 if there is no digit. Counts above REPEAT_MAX are not exact. */
 static int read_count(struct translation *t)
 {
     int count = -1;
@@ -270,7 +270,7 @@ static int read_count(struct translation *t)
     return count;
 }
 
-/* {3} {3,} {3,5}: false when the text is none of these, then { stands for itself. */
+/* Reads {3}, {3,} or {3,5}. Returns false for anything else, in which case the { is a literal. */
 static bool read_repeat(struct translation *t, int *low, int *high)
 {
     const char *start = t->at++;
@@ -356,7 +356,7 @@ static void translate_item(struct translation *t)
     t->last = ITEM;
 }
 
-/* ---- */
+/* ---- compiling and matching ---- */
 
 static enum pst_status compile(struct regex *regex, const struct buf *pattern, char error[REGEX_ERROR_BYTES])
 {
@@ -471,7 +471,7 @@ enum pst_status regex_match(struct regex *regex, struct str name)
 
     if (result < 0)
         return result == PCRE2_ERROR_NOMATCH ? PST_NOT_FOUND : PST_FULL;
-    /* of all matches the longest comes first */
+    /* the DFA matcher reports the longest match first */
     return pcre2_get_ovector_pointer(regex->data)[1] == name.length ? PST_OK : PST_NOT_FOUND;
 }
 

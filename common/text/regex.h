@@ -1,9 +1,9 @@
-/* Patterns in the syntax of RE2 (and RE2/J), for whole names or for a search in any bytes.
+/* Regular expressions in RE2 (and RE2/J) syntax, to match whole names or to search arbitrary bytes.
  *
- * The pattern is checked and rewritten into the part of PCRE2's syntax that means the same (no look-around,
- * no back references, repeats up to 1000), and matched by PCRE2's automaton, which does not backtrack. States
- * and memory are limited, so the time for one name is bounded whatever the pattern: about 10 ms for the worst
- * we know, well below a microsecond for what people write.
+ * A pattern is validated (no lookaround, no backreferences, repeat counts up to 1000) and translated to
+ * equivalent PCRE2 syntax. PCRE2's DFA matcher, which does not backtrack, then runs it. States and memory
+ * are limited, so matching one name takes bounded time for any pattern: about 10 ms for the worst known
+ * case, and well under a microsecond for typical patterns.
  *
  * Thread: one at a time per regex. */
 #ifndef PENSTOCK_COMMON_TEXT_REGEX_H
@@ -16,21 +16,20 @@ struct regex;
 
 #define REGEX_ERROR_BYTES 128
 
-/* PST_INVALID: `error` says why, without the pattern.  PST_NOMEM. */
+/* On PST_INVALID, `error` gives the reason without quoting the pattern. May also return PST_NOMEM. */
 MUST_CHECK enum pst_status regex_new(struct str pattern, struct regex **ret, char error[REGEX_ERROR_BYTES]);
 void regex_free(struct regex *regex);
 
-/* PST_OK: all of it matches; PST_NOT_FOUND: it does not, or is not ASCII; PST_FULL: given up, over the
- * limits.
- */
+/* Returns PST_OK if the whole name matches, PST_NOT_FOUND if it does not or is not ASCII, and PST_FULL if
+ * the match exceeded the limits. */
 MUST_CHECK enum pst_status regex_match(struct regex *regex, struct str name);
 
 /* Like regex_new, but for regex_search only. */
 MUST_CHECK enum pst_status regex_new_search(struct str pattern, struct regex **ret,
                                             char error[REGEX_ERROR_BYTES]);
-/* Looks for a match anywhere.  A byte that is not valid UTF-8 counts as the Latin-1 character of that number,
- * so \xff finds the byte 255.  PST_OK, PST_NOT_FOUND; PST_FULL: given up, over the limits or after a second
- * of CPU time; PST_NOMEM. */
+/* Searches for a match anywhere in `bytes`. A byte of invalid UTF-8 is read as Latin-1, so \xff finds the
+ * byte 255. Returns PST_OK, PST_NOT_FOUND, PST_NOMEM, or PST_FULL if the search exceeded the limits or one
+ * second of CPU time. */
 MUST_CHECK enum pst_status regex_search(struct regex *regex, struct str bytes);
 
 #endif

@@ -18,7 +18,7 @@ message DescribeLogDirsResponse response 35 0-5 flexible 2+ {
                 PartitionSize int64 0+
                 OffsetLag int64 0+
                 IsFutureKey bool 0+
-                IsMapped bool 2+ tag 1000 ignorable # Penstock's own; others pass over it
+                IsMapped bool 2+ tag 1000 ignorable # a Penstock extension; other clients ignore it
             }
         }
         TotalBytes int64 4+ default -1 ignorable
