@@ -1,6 +1,6 @@
-/* Handlers as a client meets them: a loop that serves requests on 127.0.0.1 with what is in `env`, and
- * nothing else of a daemon.  All here, so that tests without one need not link it.  A failure of its own
- * calls ends the test. */
+/* A fixture for API handlers: an event loop that serves requests on 127.0.0.1 using `env`, without the
+ * rest of the daemon. Header-only, so that other tests need not link it. Any internal failure fails the
+ * test. */
 #ifndef PENSTOCK_TESTS_SUPPORT_API_STAGE_H
 #define PENSTOCK_TESTS_SUPPORT_API_STAGE_H
 
@@ -21,17 +21,17 @@
 
 #include <cmocka.h>
 
-#define API_STAGE_BYTES_MAX (1 << 20) /* of a request or an answer */
+#define API_STAGE_BYTES_MAX (1 << 20) /* limit for a request or a response */
 
 struct api_stage {
-    struct api_env env; /* filled by the test before it opens the stage: what its handlers use */
+    struct api_env env; /* the test sets the parts that its handlers use before api_stage_open */
     struct broker_options options;
     struct frame_memory frame_memory;
     struct listener_context context;
     struct listener *listener;
     struct loop *loop;
     struct api_loop *api_loop;
-    struct arena *arena; /* the answers', until it is closed */
+    struct arena *arena; /* holds the responses until api_stage_close */
 };
 
 static inline void api_stage_end_turn(void *arg)
@@ -80,7 +80,7 @@ static inline void api_stage_close(struct api_stage *stage)
     arena_free(stage->arena);
 }
 
-/* A connection with this request under way; close() it. */
+/* Connects and sends the request. Returns the socket, which api_receive or the caller closes. */
 static inline int api_send(struct api_stage *stage, int16_t key, int16_t version, const void *request)
 {
     struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(listener_port(stage->listener))};
@@ -100,7 +100,7 @@ static inline int api_send(struct api_stage *stage, int16_t key, int16_t version
     return fd;
 }
 
-/* Waits for the answer, a struct of the API's response schema, and closes the connection. */
+/* Waits for the response, closes the connection, and returns a struct of the API's response schema. */
 static inline void *api_receive(struct api_stage *stage, int fd, int16_t key, int16_t version)
 {
     const struct message_schema *schema = api_find(key)->response;

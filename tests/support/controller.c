@@ -29,7 +29,7 @@
 #define FRAME_MAX       (16u << 20)
 #define EPOCH           1
 #define CONTROLLER_ID   3001
-#define PAUSE_US        2000 /* an answer without records, instead of Kafka's half second */
+#define PAUSE_US        2000 /* delay of each Fetch response, instead of Kafka's 500 ms wait for records */
 
 /* ---- the log ---- */
 
@@ -212,7 +212,7 @@ unsigned controller_fetch_count(struct controller *controller)
     return count;
 }
 
-/* ---- answers ---- */
+/* ---- request handlers ---- */
 
 static void answer_api_versions(struct api_versions_response *answer, struct arena *arena)
 {
@@ -407,7 +407,7 @@ static void skip_header(struct wire_reader *reader, bool flexible)
     reader->at += 10 + (name == UINT16_MAX ? 0 : name) + (flexible ? 1 : 0);
 }
 
-/* False: the connection is over. */
+/* Serves one request. Returns false if the connection must be closed. */
 static bool serve(struct controller *controller, int fd)
 {
     uint8_t size[4];

@@ -94,7 +94,7 @@ static void show_log(const struct daemon *daemon)
     free(text);
 }
 
-/* "… daemon.ready … address=127.0.0.1:PORT …"; 0: not there yet. */
+/* Finds "daemon.ready … address=127.0.0.1:PORT" in the log. Returns 0 if that line is not there yet. */
 static uint16_t find_port(const struct daemon *daemon)
 {
     size_t length;
@@ -119,7 +119,7 @@ static void run_program(const struct daemon *daemon, pid_t parent)
     size_t count = 0;
     int log = open(daemon->log, O_WRONLY | O_CREAT | O_TRUNC, 0600), nothing = open("/dev/null", O_RDONLY);
 
-    /* a test that ends by a failed assertion or a signal must leave nobody behind */
+    /* The daemon must not outlive a test that dies from a failed assertion or a signal. */
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (getppid() != parent || log < 0 || nothing < 0)
         _exit(127);

@@ -12,7 +12,7 @@
 
 #define FRAME_BYTES_MAX (1u << 20)
 #define CONNECTIONS_MAX 32
-#define LOOK_AROUND_MS  10 /* whether it is to stop */
+#define LOOK_AROUND_MS  10 /* interval between checks of `stopped` */
 
 static void fill_versions(const struct fake_node *node, int16_t version, struct buf *out)
 {
@@ -47,7 +47,7 @@ static void answer_frame(struct fake_node *node, int fd, uint8_t *frame, uint32_
     buf_free(&out);
 }
 
-/* False: the other side has closed the connection. */
+/* Returns false if the client has closed the connection. */
 static bool serve_frame(struct fake_node *node, int fd)
 {
     uint8_t prefix[FRAME_PREFIX_BYTES];

@@ -1,5 +1,5 @@
-/* Another node of the cluster, on a free port of 127.0.0.1: it answers as the test tells it.  Test code:
- * failures end the program. */
+/* A fake cluster node on a free port of 127.0.0.1, whose responses the test supplies. Any failure aborts
+ * the program. */
 #ifndef PENSTOCK_TESTS_SUPPORT_FAKE_NODE_H
 #define PENSTOCK_TESTS_SUPPORT_FAKE_NODE_H
 
@@ -11,15 +11,16 @@
 #include <stdatomic.h>
 
 struct fake_node {
-    /* Set before the start.  ApiVersions tells these, and the node answers it by itself. */
+    /* Set these before starting. The node handles ApiVersions itself and reports these APIs. */
     const struct api_versions_response_api_version *apis;
     int32_t api_count;
-    /* Appends the body of the answer to any other request.  False: there is none.  Thread: the node's. */
+    /* Appends the response body for any other request, or returns false to send no response. Runs on the
+     * node's thread. */
     bool (*answer)(struct fake_node *node, const struct request_header *header, struct wire_reader *body,
                    struct buf *out);
 
-    uint16_t port;        /* set by the start */
-    _Atomic int asked;    /* requests but for ApiVersions */
+    uint16_t port;        /* set by fake_node_start */
+    _Atomic int asked;    /* requests received, except ApiVersions */
     _Atomic int accepted; /* connections */
 
     /* private */
@@ -29,7 +30,7 @@ struct fake_node {
 };
 
 void fake_node_start(struct fake_node *node);
-/* Closes its connections and takes no others; twice is fine. */
+/* Closes the node's connections and accepts no more. May be called twice. */
 void fake_node_stop(struct fake_node *node);
 
 #endif

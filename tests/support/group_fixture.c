@@ -148,7 +148,7 @@ void group_fixture_restart(struct group_fixture *fixture)
     replay(fixture);
 }
 
-/* What the coordinator's thread does at the end of a turn. */
+/* Does what the coordinator's thread does at the end of a turn. */
 static void end_turn(struct group_fixture *fixture)
 {
     int16_t error = shard_flush(fixture->shard);
@@ -192,7 +192,8 @@ void group_fixture_commit(struct group_fixture *fixture, int64_t end_offset, uin
 
 /* ---- requests ---- */
 
-/* Encodes and decodes it: a deep copy, and proof that the version has all of it. */
+/* Encodes and decodes the message. This makes a deep copy, and checks that the version can carry every
+ * field. */
 static void *copy_message(struct arena *arena, const struct message_schema *schema, int16_t version,
                           const void *message)
 {

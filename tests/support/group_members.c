@@ -156,7 +156,7 @@ const char *synced(struct asked *asked)
     return text;
 }
 
-/* ---- the others ---- */
+/* ---- other requests ---- */
 
 int16_t heartbeat(struct group_fixture *fixture, const char *group, const struct member *member)
 {
@@ -196,7 +196,7 @@ void stable_group(struct group_fixture *fixture, struct member *members, int cou
     buf_init(&assignments, 1u << 20);
     for (int i = 0; i < count; i++)
         asked[i] = join_with_id(fixture, (struct joining){0}, id);
-    for (int i = 0; i < 600 && !asked[0]->sent; i++) /* whatever the initial delay */
+    for (int i = 0; i < 600 && !asked[0]->sent; i++) /* outlasts any initial rebalance delay */
         group_fixture_wait(fixture, 100);
     for (int i = 0; i < count; i++) {
         members[i] = joined(asked[i]);

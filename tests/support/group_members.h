@@ -1,6 +1,5 @@
-/* Members of classic groups for tests: they join, sync, beat and leave in one line each.
- *
- * Test code: a failure of its own calls ends the program. */
+/* Test helpers for members of classic groups: join, sync, heartbeat and leave, each in one call. Any
+ * internal failure aborts the program. */
 #ifndef PENSTOCK_TESTS_SUPPORT_GROUP_MEMBERS_H
 #define PENSTOCK_TESTS_SUPPORT_GROUP_MEMBERS_H
 
@@ -21,37 +20,37 @@ struct joining {
     int16_t version;      /* 0: 9 */
 };
 
-/* Ends now or later; its response is a join_group_response. */
+/* Sends JoinGroup, which may stay pending. The response is a join_group_response. */
 struct asked *join(struct group_fixture *fixture, struct joining joining);
-/* Of an answer that is there; frees it. */
+/* Returns the error code of a completed JoinGroup, and frees the request. */
 int16_t join_error(struct asked *asked);
 
 struct member {
     char id[96];
     char leader[96];
     int32_t generation;
-    int32_t member_count; /* the leader learns them */
+    int32_t member_count; /* only the leader receives the member list */
     bool skip_assignment;
 };
 
-/* The answer must be there and without error; frees it. */
+/* Returns the result of a JoinGroup that must have succeeded, and frees the request. */
 struct member joined(struct asked *asked);
-/* A dynamic member in one go: asks for its id and joins with it. */
+/* Joins as a new dynamic member: obtains a member id, then joins with it. */
 struct asked *join_with_id(struct group_fixture *fixture, struct joining joining, char ret_id[96]);
 
-/* The leader's assignments: "member=bytes member=bytes"; NULL: a follower. */
+/* The leader passes `assignments` as "member=bytes member=bytes"; a follower passes NULL. */
 struct asked *sync_group(struct group_fixture *fixture, const char *group, const struct member *member,
                          const char *assignments);
 int16_t sync_error(struct asked *asked);
-/* The assignment, in a buffer that the next call overwrites. */
+/* Returns the assignment in a buffer that the next call overwrites, and frees the request. */
 const char *synced(struct asked *asked);
 
 int16_t heartbeat(struct group_fixture *fixture, const char *group, const struct member *member);
 int16_t leave(struct group_fixture *fixture, const char *group, const char *member, const char *instance);
 
-/* A stable group "g" of `count` dynamic members, the first one leading; member i is assigned "i". */
+/* Forms a stable group "g" of `count` dynamic members. The first is the leader; member i is assigned "i". */
 void stable_group(struct group_fixture *fixture, struct member *members, int count);
-/* As DescribeGroups has it. */
+/* Returns the state that DescribeGroups reports. */
 const char *group_state(struct group_fixture *fixture, const char *group);
 
 #endif

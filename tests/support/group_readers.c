@@ -44,7 +44,7 @@ static void end(struct group_fixture *fixture, struct image_change *change)
     end_turn(fixture);
 }
 
-/* Sorts as the name does; another one each time. */
+/* Returns a unique topic id that sorts like the name. */
 static struct uuid new_id(const char *name)
 {
     static uint32_t made;

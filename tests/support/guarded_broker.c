@@ -20,22 +20,22 @@
 
 #define FRAME_BYTES 65536u
 
-static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* each guest's fd */
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* protects each connection's fd */
 static struct guarded_broker *newest;
 
 struct guest {
     struct guarded_broker *broker;
     pthread_t thread;
-    struct guest *next; /* an older one of the same broker */
+    struct guest *next; /* the same broker's previous connection */
     int fd;             /* -1: closed */
     struct transport transport;
     struct scram_server scram;
-    bool greeted; /* by SCRAM's first message */
-    bool known;   /* logged in */
+    bool greeted; /* SCRAM's first message was received */
+    bool known;   /* authenticated */
     bool leaves;
 };
 
-/* ---- answers ---- */
+/* ---- request handlers ---- */
 
 static void answer_versions(int16_t version, struct buf *out)
 {
@@ -87,7 +87,7 @@ static void answer_handshake(const struct guest *guest, struct str mechanism, in
     BUG_ON(message_encode(&sasl_handshake_response_schema, version, &response, out) != PST_OK);
 }
 
-/* ---- mechanisms: PST_AGAIN: it goes on, PST_OK: he is in ---- */
+/* ---- SASL mechanisms: PST_AGAIN continues the exchange, PST_OK means authenticated ---- */
 
 static enum pst_status take_plain(const struct guarded_broker *broker, struct str token)
 {
@@ -173,7 +173,7 @@ static void answer_authenticate(struct guest *guest, struct str token, int16_t v
 
 /* ---- a connection ---- */
 
-/* False: it has ended. */
+/* Returns false if the connection has ended. */
 static bool receive_all(struct guest *guest, uint8_t *to, size_t length)
 {
     while (length > 0) {
@@ -187,7 +187,7 @@ static bool receive_all(struct guest *guest, uint8_t *to, size_t length)
     return true;
 }
 
-/* False: a request that it does not answer. */
+/* Returns false for an unsupported or unauthenticated request. */
 static bool answer_guest(struct guest *guest, struct wire_reader reader, struct buf *out)
 {
     struct arena *arena = arena_new(FRAME_BYTES);
@@ -234,7 +234,7 @@ static bool serve_one(struct guest *guest)
         return false;
     length = load_be32(prefix);
     if (length > FRAME_BYTES)
-        return false; /* a client that speaks TLS, perhaps */
+        return false; /* probably a TLS client */
     frame = malloc(length);
     BUG_ON(frame == NULL);
     buf_init(&out, FRAME_BYTES);

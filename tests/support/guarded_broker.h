@@ -1,5 +1,5 @@
-/* A broker that knows little more than how to be careful: TLS, SASL and the two requests every client begins
- * with.  It listens on a free port of 127.0.0.1.  Test code: failures end the program. */
+/* A fake broker on a free port of 127.0.0.1 that supports only TLS, SASL, ApiVersions and Metadata. Any
+ * failure aborts the program. */
 #ifndef PENSTOCK_TESTS_SUPPORT_GUARDED_BROKER_H
 #define PENSTOCK_TESTS_SUPPORT_GUARDED_BROKER_H
 
@@ -10,17 +10,17 @@
 #include <stdint.h>
 
 struct guarded_broker {
-    struct tls_context *tls; /* NULL: it does not encrypt */
-    const char *mechanism;   /* the only one; NULL: nobody logs in */
+    struct tls_context *tls; /* NULL: plaintext */
+    const char *mechanism;   /* the only SASL mechanism; NULL: no SASL */
     const char *user;        /* with OAUTHBEARER: the token */
     const char *password;
-    int64_t session_ms; /* 0: for ever */
+    int64_t session_ms; /* 0: the session never expires */
 
-    uint16_t port;            /* set by the start */
-    _Atomic unsigned logins;  /* that went well */
+    uint16_t port;            /* set by guarded_broker_start */
+    _Atomic unsigned logins;  /* successful authentications */
     _Atomic unsigned sockets; /* accepted */
 
-    /* its own */
+    /* private */
     int listening;
     pthread_t accepting;
     struct guest *guests;
@@ -30,8 +30,8 @@ struct guarded_broker {
 /* The struct must live until guarded_brokers_stop(). */
 void guarded_broker_start(struct guarded_broker *broker);
 
-/* Ends all that were started, and their threads: a group's teardown, because OpenSSL is taken down when the
- * program ends, and must not be in use then. */
+/* Stops all started brokers and joins their threads. Use it as the cmocka group teardown, because OpenSSL
+ * shuts down at exit and must not be in use then. */
 int guarded_brokers_stop(void **state);
 
 #endif

@@ -1,4 +1,4 @@
-/* Workers that do nothing until the test says so: what they are given stays where it is. */
+/* A worker pool that is blocked until the test releases it, so that submitted jobs stay queued. */
 #ifndef PENSTOCK_TESTS_SUPPORT_HELD_WORKERS_H
 #define PENSTOCK_TESTS_SUPPORT_HELD_WORKERS_H
 
@@ -11,9 +11,9 @@ struct worker_hold {
     sem_t open;
 };
 
-/* One thread, which waits for the release. */
+/* Creates a pool with one thread, which waits for the release. */
 struct workers *held_workers_new(struct worker_hold *hold);
-/* Returns when they have done everything. */
+/* Releases the pool and waits until all jobs have run. */
 void held_workers_release(struct worker_hold *hold, struct workers *workers);
 
 #endif

@@ -186,11 +186,11 @@ void log_fixture_crash_copy(const struct log_fixture *fixture, const char *to)
     char command[1024];
 
     snprintf(command, sizeof command, "rm -rf '%s' && cp -a '%s' '%s'", to, fixture->path, to);
-    for (int tries = 1; system(command) != 0; tries++) /* a worker renamed what cp was about to read */
+    for (int tries = 1; system(command) != 0; tries++) /* retry if a worker renamed a file during the copy */
         assert_true(tries < 100);
 }
 
-/* The batch in memory of its own; the builder is gone. */
+/* Returns a malloc'ed copy of the batch, and frees the builder. */
 static uint8_t *finish(struct record_batch_builder *builder, uint32_t *ret_size_bytes)
 {
     struct str batch;
@@ -269,7 +269,7 @@ struct log_append log_fixture_append_bytes(struct log_fixture *fixture, const ui
     log_append(fixture->log, &append, 1);
     free(copy);
     append.bytes = NULL;
-    if (append.bad != NULL) { /* what a test wants to know of it */
+    if (append.bad != NULL) { /* tests need only the first index */
         fixture->bad_record = append.bad->at[0].index;
         free(append.bad);
         append.bad = NULL;
@@ -305,7 +305,7 @@ void log_fixture_append_in_txn(struct log_fixture *fixture, int32_t sequence)
     uint8_t *bytes = batch_make(&spec, &size);
 
     bytes[RECORD_BATCH_ATTRIBUTES_AT + 1] |= RECORD_BATCH_TRANSACTIONAL;
-    record_batch_set_max_timestamp(bytes, size, spec.timestamp_ms + 2); /* and the CRC */
+    record_batch_set_max_timestamp(bytes, size, spec.timestamp_ms + 2); /* also updates the CRC */
     assert_int_equal(log_fixture_append_bytes(fixture, bytes, size).outcome, APPEND_OK);
     free(bytes);
 }
@@ -323,7 +323,7 @@ struct log_append log_fixture_end_txn(struct log_fixture *fixture, bool commit)
     return append;
 }
 
-/* The batches of one slice follow `expected`; returns the offset after them. */
+/* Checks that the slice's batches continue from offset `expected`. Returns the offset after them. */
 static int64_t check_slice(const struct log_slice *slice, int64_t expected)
 {
     uint8_t *bytes = malloc(slice->length_bytes);

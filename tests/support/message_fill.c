@@ -74,7 +74,7 @@ static void fill_value(const struct filling *f, const struct message_field *fiel
         message_fill(field->of, f->version, f->seed, f->arena, at);
         return;
     default:
-        memcpy(at, &value, sizes[field->type]); /* little-endian, as all machines we test on */
+        memcpy(at, &value, sizes[field->type]); /* assumes a little-endian machine */
         return;
     }
 }

@@ -20,7 +20,7 @@ struct metadata_intent *intent_new(void)
 {
     assert_int_equal(answered, sent);
     sent++;
-    memset(&intent, 0x5a, sizeof intent); /* the provider sets all the rest */
+    memset(&intent, 0x5a, sizeof intent); /* the provider must set every other field */
     intent.done = count_answer;
     return &intent;
 }

@@ -1,12 +1,12 @@
-/* Intents for tests of the local metadata: it has answered each of them when the function returns. */
+/* Metadata operations for tests of the local provider, which completes each one before it returns. */
 #ifndef PENSTOCK_TESTS_SUPPORT_METADATA_OPERATIONS_H
 #define PENSTOCK_TESTS_SUPPORT_METADATA_OPERATIONS_H
 
 #include "broker/metadata/metadata.h"
 
-/* A fresh intent, for one function.  Fails the test when the one before was not answered exactly once. */
+/* Returns a fresh operation for one call. Fails the test unless the previous one completed exactly once. */
 struct metadata_intent *intent_new(void);
-/* The error of the last one, which must have been answered. */
+/* Returns the error code of the last operation, which must have completed. */
 int16_t intent_error(void);
 
 #endif

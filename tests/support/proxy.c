@@ -20,7 +20,7 @@
 #define PREFIX_BYTES   4u
 #define READ_BYTES     65536u
 
-/* Bytes of one direction that are no whole frame yet. */
+/* Received bytes of one direction that do not form a complete frame yet. */
 struct inflow {
     uint8_t *bytes;
     size_t length;
@@ -34,15 +34,15 @@ struct request {
 };
 
 struct link {
-    int fds[2]; /* 0: the client's side, 1: the broker's; -1: unused */
+    int fds[2]; /* [0] the client, [1] the broker; -1: unused */
     struct inflow inflows[2];
-    struct request requests[UNANSWERED_MAX]; /* ring by arrival: answers look theirs up */
+    struct request requests[UNANSWERED_MAX]; /* a ring, to match responses to requests */
     size_t request_count;
 };
 
 struct proxy {
     pthread_t thread;
-    pthread_mutex_t lock; /* everything below; held while the hook runs */
+    pthread_mutex_t lock; /* protects everything below; held while the hook runs */
     int listener;
     int wake;
     uint16_t port;
@@ -60,7 +60,7 @@ static struct sockaddr_in loopback(uint16_t port)
         .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
 }
 
-/* A reset, not an orderly end. */
+/* Closes the socket with a TCP reset. */
 static void reset(int fd)
 {
     struct linger at_once = {.l_onoff = 1};
@@ -149,7 +149,7 @@ static void find_request(const struct link *link, struct proxy_frame *frame)
     errx(1, "an answer to correlation id %d, which was not asked", frame->correlation_id);
 }
 
-/* False: the link is broken. */
+/* Forwards one frame. Returns false if the connections were reset. */
 static bool pass_on(struct proxy *proxy, struct link *link, int from, const uint8_t *bytes, size_t length)
 {
     struct proxy_frame frame = {.is_answer = from == 1, .bytes = malloc(length + 1), .length = length};
@@ -211,7 +211,7 @@ static void read_side(struct proxy *proxy, struct link *link, int side)
     inflow->length -= at;
 }
 
-/* With the lock. */
+/* The caller holds `lock`. */
 static void turn(struct proxy *proxy, const struct pollfd *polls, const struct link *const *owners,
                  const int *sides, size_t count)
 {

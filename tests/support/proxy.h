@@ -1,8 +1,6 @@
-/* A proxy that stands between a client and a broker and knows where requests and answers begin: a test
- * decides frame by frame what passes, what is lost, what is changed, and when a connection breaks.  Test
- * code: any failure ends the program with a message.
- *
- * Threads: one of its own, which also runs the hook; the functions may be called from any other thread. */
+/* A frame-aware proxy between a client and a broker. For each request and response, the test's hook can
+ * pass, drop or change the frame, or reset the connection. Any failure exits with a message.
+ * Thread: the proxy has its own, which also runs the hook; any other thread may call these functions. */
 #ifndef PENSTOCK_TESTS_SUPPORT_PROXY_H
 #define PENSTOCK_TESTS_SUPPORT_PROXY_H
 
@@ -10,34 +8,34 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* A whole request or answer, without its length prefix. */
+/* A complete request or response, without its length prefix. */
 struct proxy_frame {
     bool is_answer;
     int16_t api_key;
-    int16_t api_version; /* of the request; an answer has its request's */
+    int16_t api_version; /* for a response, the version of its request */
     int32_t correlation_id;
-    uint8_t *bytes; /* may be changed, and replaced by other malloc'ed bytes (free the old) */
+    uint8_t *bytes; /* the hook may edit these, or free them and substitute malloc'ed bytes */
     size_t length;
 };
 
 enum proxy_verdict {
     PROXY_PASS,
-    PROXY_LOSE,      /* the frame is gone, the connection stays */
-    PROXY_BREAK,     /* the frame is gone and both connections are reset */
-    PROXY_PASS_HALF, /* the first half goes, then both connections are reset */
+    PROXY_LOSE,      /* drop the frame and keep the connection */
+    PROXY_BREAK,     /* drop the frame and reset both connections */
+    PROXY_PASS_HALF, /* forward half of the frame, then reset both connections */
 };
 
 typedef enum proxy_verdict (*proxy_hook)(struct proxy_frame *frame, void *arg);
 
 struct proxy;
 
-/* Listens on a free port of 127.0.0.1; until proxy_aim every connection is refused. */
+/* Listens on a free port of 127.0.0.1. Every connection is reset until proxy_aim sets a target. */
 struct proxy *proxy_new(void);
 void proxy_free(struct proxy *proxy);
 uint16_t proxy_port(const struct proxy *proxy);
-/* Where to connect to; 0: nowhere, and every connection is reset. */
+/* Sets the broker's port. With 0, every new connection is reset. */
 void proxy_aim(struct proxy *proxy, uint16_t port);
-/* NULL: everything passes.  When this returns, the hook before it runs no more. */
+/* A NULL hook passes every frame. The previous hook does not run after this returns. */
 void proxy_set_hook(struct proxy *proxy, proxy_hook hook, void *arg);
 /* Resets every connection. */
 void proxy_break_all(struct proxy *proxy);

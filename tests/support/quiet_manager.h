@@ -1,4 +1,4 @@
-/* A manager of logs that does nothing by itself.  All here, so that tests without one need not link it. */
+/* A log manager whose periodic tasks never run. Header-only, so that other tests need not link it. */
 #ifndef PENSTOCK_TESTS_SUPPORT_QUIET_MANAGER_H
 #define PENSTOCK_TESTS_SUPPORT_QUIET_MANAGER_H
 
@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-/* `cleaner`: NULL for none. */
+/* `cleaner` may be NULL. */
 static inline struct log_manager *quiet_manager_new(const struct log_fixture *fixture,
                                                     const char *const *dirs, unsigned dir_count,
                                                     const struct cleaner_settings *cleaner)

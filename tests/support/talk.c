@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #define ANSWER_BYTES_MAX (64u << 20)
-#define ANSWER_WAIT_MS   50 /* a fetch may wait for data longer: then the connection goes under it */
+#define ANSWER_WAIT_MS   50 /* a Fetch may wait longer; the connection is then closed while it is pending */
 
 struct talk talk_open(uint16_t port)
 {
@@ -70,8 +70,8 @@ static void note_error(void *failed, int16_t error)
     *(bool *)failed |= error != 0;
 }
 
-/* An answer must belong to a request, in order, and be well-formed to its last byte.  Returns whether it has
- * an error code. */
+/* Checks that the response belongs to a request, arrives in order, and decodes to its last byte. Returns
+ * whether it has an error code. */
 static bool check_answer(struct talk *talk, const uint8_t *bytes, size_t length)
 {
     struct wire_reader reader = wire_reader_of(bytes, length);
@@ -84,7 +84,7 @@ static bool check_answer(struct talk *talk, const uint8_t *bytes, size_t length)
     bool failed = false;
 
     BUG_ON(length < 4 || arena == NULL);
-    while (talk->answered < talk->sent_count && /* a produce may ask for no answer */
+    while (talk->answered < talk->sent_count && /* Produce with acks=0 has no response */
            talk->sent[talk->answered].correlation_id != (int32_t)load_be32(bytes))
         talk->answered++;
     BUG_ON(talk->answered == talk->sent_count);
@@ -93,7 +93,7 @@ static bool check_answer(struct talk *talk, const uint8_t *bytes, size_t length)
     BUG_ON(api == NULL);
     version = exchange->version;
     if (exchange->key == API_API_VERSIONS && (version < 0 || version > 4))
-        version = 0; /* how a broker says that it does not know this version */
+        version = 0; /* an unsupported version gets a v0 response */
     BUG_ON(response_header_decode(exchange->key, version, &reader, &correlation_id) != PST_OK);
     message = arena_alloc(arena, message_struct_size(api->response));
     BUG_ON(message_decode(api->response, version, &reader, arena, message) != PST_OK);

@@ -1,5 +1,5 @@
-/* A connection to a broker in the same process, for fuzz targets: it sends any frames, and checks that every
- * response is well-formed and belongs to a request.  Test code: a failure ends the program. */
+/* A connection to an in-process broker, for fuzz targets. It sends arbitrary frames, and checks that every
+ * response is well-formed and belongs to a request. Any failure aborts the program. */
 #ifndef PENSTOCK_TESTS_SUPPORT_TALK_H
 #define PENSTOCK_TESTS_SUPPORT_TALK_H
 
@@ -19,21 +19,21 @@ struct talk {
     int fd;
     struct talk_exchange sent[TALK_FRAMES_MAX];
     unsigned sent_count;
-    unsigned answered; /* of sent, in order */
+    unsigned answered; /* index in `sent` of the next request to match */
 };
 
 /* Connects to 127.0.0.1.  The caller closes `fd`. */
 struct talk talk_open(uint16_t port);
-/* False: the broker has closed the connection. */
+/* Return false if the broker has closed the connection. */
 bool talk_send_bytes(struct talk *talk, const void *bytes, size_t length);
 bool talk_send_frame(struct talk *talk, struct str frame);
-/* Checks responses until all have come, or none comes for a moment. */
+/* Checks responses until all have arrived, or until none arrives for a short time. */
 void talk_take_responses(struct talk *talk);
 /* Sends a struct of the API's request schema and waits for a response without an error code. */
 void talk_ask(struct talk *talk, int16_t key, int16_t version, const void *request);
 /* Creates the topic "topic" with two partitions. */
 void talk_create_topic(struct talk *talk);
-/* Whether one of the requests may have left the broker different for the next input. */
+/* Returns whether any request may have changed broker state that affects the next input. */
 bool talk_changes_much(const struct talk *talk);
 
 #endif

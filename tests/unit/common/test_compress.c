@@ -26,7 +26,7 @@ static int make_text(void **state)
     return 0;
 }
 
-/* The text as one LZ4 frame; its length. */
+/* Compresses the text as one LZ4 frame, and returns its length. */
 static size_t lz4_frame(LZ4F_blockMode_t mode, char *to)
 {
     LZ4F_preferences_t preferences = {.frameInfo = {.blockSizeID = LZ4F_max64KB, .blockMode = mode}};
@@ -90,14 +90,14 @@ static void every_cut_lz4_head_is_corrupt(void **state)
     free(frame);
 }
 
-/* Appends the text compressed. */
+/* Appends the compressed text. */
 static void pack(enum compress_codec codec, struct buf *to)
 {
     assert_int_equal(compress_append(codec, COMPRESS_LEVEL_DEFAULT, str_of_bytes(text, sizeof text), to),
                      PST_OK);
 }
 
-/* How many times the text comes out. */
+/* Returns how many copies of the text the stream decompresses to. */
 static size_t texts_in(enum compress_codec codec, const struct buf *packed)
 {
     struct buf out;
@@ -113,14 +113,14 @@ static size_t texts_in(enum compress_codec codec, const struct buf *packed)
     return count;
 }
 
-/* As Java's readers have it: a second LZ4 frame is passed over like any other bytes after the first. */
+/* As in Java, a second LZ4 frame is ignored like any other bytes after the first. */
 static void what_follows_a_whole_stream_counts_as_it_does_in_java(void **state)
 {
     static const char foreign[] = "some thirty bytes of another kind";
     static const struct {
         enum compress_codec codec;
         size_t texts_in_two;
-        size_t foreign_bytes; /* that may follow */
+        size_t foreign_bytes; /* trailing bytes allowed */
     } cases[] = {
         {COMPRESS_GZIP, 2, sizeof foreign}, {COMPRESS_SNAPPY, 2, 3}, {COMPRESS_LZ4, 1, sizeof foreign}};
 
@@ -138,7 +138,7 @@ static void what_follows_a_whole_stream_counts_as_it_does_in_java(void **state)
     }
 }
 
-/* What inflates from the first `length` bytes, in a copy that ends there. */
+/* Decompresses an exact-size copy of the first `length` bytes. */
 static enum pst_status inflate_cut(enum compress_codec codec, const uint8_t *at, size_t length)
 {
     char *exact = malloc(length + 1);
@@ -171,7 +171,7 @@ static void what_is_compressed_inflates_and_no_cut_piece_of_it(void **state)
         assert_true(str_equal(buf_view(&out), str_of_bytes(text, sizeof text)));
         for (size_t cut = 1; cut < packed.length; cut += cut < 100 ? 1 : packed.length / 50) {
             if (codec == COMPRESS_SNAPPY && cut >= 16 && cut < 20)
-                continue; /* the head, and no whole length: a stream of no blocks */
+                continue; /* a header without a complete length is a valid empty stream */
             if (inflate_cut(codec, packed.at, packed.length - cut) == PST_OK ||
                 inflate_cut(codec, packed.at, cut) == PST_OK)
                 fail_msg("%s inflates although cut at %zu of %zu", compress_name(codec), cut, packed.length);

@@ -26,7 +26,7 @@ static void what_was_put_is_there_until_it_is_removed(void **state)
 
     (void)state;
     for (int step = 0; step < 100000; step++) {
-        int i = rand_r(&seed) % (step % 20000 < 10000 ? 1000 : 10); /* grows, shrinks, is empty in between */
+        int i = rand_r(&seed) % (step % 20000 < 10000 ? 1000 : 10); /* the map grows and shrinks in phases */
 
         if (rand_r(&seed) % 2 == 0) {
             assert_int_equal(hashmap_put(map, key_of(i), &values[i]), PST_OK);

@@ -1,4 +1,4 @@
-/* SipHash-2-4-128 against the numbers of its reference implementation. */
+/* Tests SipHash-2-4-128 against the vectors of its reference implementation. */
 #include "common/siphash.h"
 
 #include <setjmp.h>

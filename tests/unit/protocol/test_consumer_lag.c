@@ -52,7 +52,7 @@ static void a_group_keeps_up_only_on_evidence(void **state)
     }
 }
 
-/* -1: refused. */
+/* Returns -1 if the reset is rejected. */
 static int64_t reset_to(enum offset_reset reset, int64_t value, int64_t committed, int64_t end)
 {
     int64_t target;

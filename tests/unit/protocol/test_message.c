@@ -1,5 +1,6 @@
-/* Every message Kafka's own serializers made: decodes to its fields, encodes to its bytes, and no shorter or
- * damaged form of it does harm.  And every version of every schema keeps what is put into it. */
+/* Messages from Kafka's serializers must decode to the same fields and encode to the same bytes, and
+ * truncated or damaged copies must be handled safely. Every version of every schema must survive a round
+ * trip. */
 #include "protocol/message.h"
 #include "protocol/schemas.h"
 #include "tests/support/lines.h"
@@ -78,7 +79,7 @@ static void *decode(const struct vector *v, const uint8_t *bytes, size_t length,
     return message;
 }
 
-/* Kafka prints doubles its own way, and escapes differ: compared as JSON when the texts differ. */
+/* Kafka formats doubles and escapes differently, so strings that differ are compared again as parsed JSON. */
 static bool same_fields(const struct vector *v, const struct buf *text)
 {
     json_t *ours = json_loadb((const char *)text->at, text->length, JSON_DECODE_ANY, NULL);
@@ -133,7 +134,7 @@ static void check_truncations(const struct vector *v)
     struct arena *arena = arena_new(ARENA_MAX);
 
     for (size_t length = 0; length < v->length; length++) {
-        uint8_t *exact = malloc(length + 1); /* so that a sanitizer sees every byte too far */
+        uint8_t *exact = malloc(length + 1); /* an exact size lets a sanitizer catch overreads */
         enum pst_status status;
         size_t left;
 
@@ -169,7 +170,7 @@ static uint64_t next_random(void)
     return random_state;
 }
 
-/* Whatever a damaged frame decodes to must encode, decode and encode to the same again. */
+/* If a damaged frame decodes, the result must survive a further round trip unchanged. */
 static void check_mutations(const struct vector *v)
 {
     struct arena *arena = arena_new(ARENA_MAX);
@@ -219,7 +220,7 @@ static void damaged_messages_decode_to_something_that_stays_the_same_or_fail(voi
     lines_each(VECTORS, mutations_line, NULL);
 }
 
-/* x, encoded and decoded, has the same bytes and reads the same. */
+/* Checks that a randomly filled message has the same bytes and the same JSON after a round trip. */
 static void check_filled(const struct schema_row *row, int16_t version, uint64_t seed, struct arena *arena,
                          struct buf out[4])
 {
@@ -301,11 +302,12 @@ static void a_version_outside_the_schema_is_unsupported(void **state)
     arena_free(arena);
 }
 
-/* The one tag that may be null and is not when it is absent; bytes that Kafka 4.3.1 wrote for a member. */
+/* Tests the only nullable tagged field whose absence does not mean null. Kafka 4.3.1 wrote these bytes for
+ * a group member. */
 static void a_null_struct_in_a_tag_is_said(void **state)
 {
     static const uint8_t bytes[] = "\0\0\5test\x0b/127.0.0.1\3\3ka\3kb\1\0\0\xea\x60\0\1\0\1";
-    struct wire_reader reader = wire_reader_of(bytes, sizeof bytes); /* its last 0 is the string's */
+    struct wire_reader reader = wire_reader_of(bytes, sizeof bytes); /* the literal's NUL is the last byte */
     struct consumer_group_member_metadata_value value;
     struct arena *arena = arena_new(ARENA_MAX);
     struct buf out;

@@ -75,7 +75,7 @@ static void errors_are_found_wherever_they_are(void **state)
     partition.error_code = 5;
     message_each_error(&metadata_response_schema, 12, &response, add_error, &sum);
     assert_int_equal(sum, 8);
-    response.error_code = 29; /* which only version 13 has */
+    response.error_code = 29; /* only version 13 has this field */
     message_each_error(&metadata_response_schema, 12, &response, add_error, &sum);
     assert_int_equal(sum, 16);
     message_each_error(&metadata_response_schema, 13, &response, add_error, &sum);

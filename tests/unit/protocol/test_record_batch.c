@@ -1,4 +1,4 @@
-/* Batches Kafka made, and batches of our own through every codec. */
+/* Tests batches written by Kafka, and round trips of built batches through every codec. */
 #include "common/crc32c.h"
 #include "protocol/record_batch_builder.h"
 #include "tests/support/lines.h"
@@ -110,7 +110,7 @@ static void batch_line(char *line, size_t line_length, void *arg)
     assert_true(record_batch_crc_fits(bytes, length));
     assert_int_equal(record_batch_survey(bytes, length, INFLATED_MAX, 0, INT64_MAX, &survey), PST_OK);
     assert_int_equal(survey.max_timestamp_ms, info.max_timestamp_ms);
-    if (json_object_get(json, "records") != NULL) /* markers are listed without */
+    if (json_object_get(json, "records") != NULL) /* the vectors list no records for markers */
         check_records(json_object_get(json, "records"), bytes, length);
     check_damage(bytes, length);
     free(bytes);
@@ -192,7 +192,7 @@ static void an_inflated_size_over_the_bound_is_refused(void **state)
     record_batch_builder_free(builder);
 }
 
-/* Inflated records come in pieces: some are cut in two, and are read another way than whole ones. */
+/* Decompression is incremental, so some records span two windows and take the slow path. */
 static void the_survey_is_the_same_in_every_codec(void **state)
 {
     struct record_batch_builder *builder = record_batch_builder_new();

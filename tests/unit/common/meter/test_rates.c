@@ -1,4 +1,4 @@
-/* Rates and token buckets against answers of Apache Kafka's own classes. */
+/* Tests rates and token buckets against results recorded from Apache Kafka's classes. */
 #include "common/meter/rate.h"
 #include "common/meter/token_bucket.h"
 #include "tests/support/lines.h"

@@ -47,7 +47,7 @@ static struct sockaddr_storage address_of(const char *text)
     return address;
 }
 
-/* The socket need not be connected: what counts is the address that it is bound to. */
+/* The socket need not be connected: only its bound address matters. */
 static void connections_from_other_machines_get_the_default_back(void **state)
 {
     static const struct {

@@ -32,7 +32,7 @@ static int close_pipe(void **state)
     return 0;
 }
 
-/* What was written since the last call: a pipe gives whole lines, as each was one write. */
+/* Returns the output since the last call. The pipe yields whole lines, because each line is one write. */
 static const char *written(void)
 {
     static char text[65536];
@@ -43,7 +43,7 @@ static const char *written(void)
     return text;
 }
 
-/* The line as an object without its time. */
+/* Parses the logged line as a JSON object, without its time. */
 static json_t *written_object(void)
 {
     const char *line = written();
@@ -125,7 +125,7 @@ static void a_json_line_that_is_too_long_is_still_json(void **state)
     for (size_t i = 0; i + 1 < sizeof text; i++)
         text[i] = i % 7 == 0 ? '"' : i % 11 == 0 ? '\n' : 'x';
     for (size_t from = 0; from < 80; from++) {
-        static struct logger_site sites[80]; /* each its own, so that none is limited */
+        static struct logger_site sites[80]; /* separate sites avoid the rate limit */
 
         logger_event(&sites[from], LOGGER_INFO, "conn.garbage", "first=1 reason=\"%s\" last=2",
                      text + sizeof text / 2 + from * 30);
@@ -141,7 +141,7 @@ static void a_site_that_repeats_itself_is_limited_and_says_how_often(void **stat
     unsigned suppressed = 0;
 
     (void)state;
-    while (suppressed == 0) { /* the first line of the next second says it */
+    while (suppressed == 0) { /* the first line of the next second reports the count */
         static const struct timespec pause = {0, 5000000};
         const char *line;
 
@@ -149,7 +149,7 @@ static void a_site_that_repeats_itself_is_limited_and_says_how_often(void **stat
         if (sent % 50 == 0)
             nanosleep(&pause, NULL);
         if (atomic_load(&site.lines) > LOGGER_LINES_PER_SECOND)
-            continue; /* kept to itself */
+            continue; /* suppressed */
         seen++;
         line = strstr(written(), " suppressed=");
         if (line != NULL)

@@ -80,7 +80,7 @@ static void an_empty_box_is_not_readable(void **state)
     assert_false(mailbox_wait(box, 0));
     mailbox_post(box, &mail);
     assert_true(mailbox_wait(box, 0));
-    mailbox_free(box, NULL); /* forgets it */
+    mailbox_free(box, NULL); /* drops the mail */
 }
 
 static struct mailbox *box_of_reposter;

@@ -52,7 +52,7 @@ static void the_smallest_limit_on_the_way_up_counts(void **state)
     assert_int_equal(limit("0::/slice/service\n"), 200000000);
 }
 
-/* It names the group of the host, which cannot be seen from inside. */
+/* /proc/self/cgroup names the host's cgroup, which is not visible inside the container. */
 static void a_container_sees_its_limit_at_the_root(void **state)
 {
     (void)state;

@@ -12,7 +12,7 @@
 
 #define FILE_BYTES (1024 * 1024)
 
-/* Written in small pieces: the cache keeps what came in one piece in one piece. */
+/* Uses small writes, because the kernel caches a large write in large folios that it evicts whole. */
 static int file_of_zeros(const char *dir)
 {
     static const uint8_t piece[4096];
@@ -38,7 +38,7 @@ static void what_was_just_written_is_held(void **state)
     temp_dir_remove(dir);
 }
 
-/* Both ways see it, also when only the middle is gone. */
+/* Both methods detect the eviction, even if only the middle of the range is evicted. */
 static void what_was_evicted_is_not_held(void **state)
 {
     const int64_t hole = 384 * 1024;
@@ -48,7 +48,7 @@ static void what_was_evicted_is_not_held(void **state)
     bool held = true;
 
     (void)state;
-    assert_int_equal(fsync(fd), 0); /* a dirty page stays */
+    assert_int_equal(fsync(fd), 0); /* dirty pages cannot be evicted */
     for (int attempt = 0; held && attempt < 1000; attempt++) {
         assert_int_equal(posix_fadvise(fd, hole, hole_bytes, POSIX_FADV_DONTNEED), 0);
         held = page_cache_holds(fd, hole, (size_t)hole_bytes);

@@ -15,7 +15,7 @@
 #define FILE_BYTES    10000u
 #define SCRATCH_BYTES 4096u
 
-/* A kind that must look at every byte, as encryption does: no range of a file leaves by itself. */
+/* A transport that transforms every byte, as TLS does, and so cannot use sendfile. */
 static ssize_t send_inverted(struct transport *transport, const struct iovec *parts, int count, bool more)
 {
     uint8_t bytes[SCRATCH_BYTES];
@@ -28,7 +28,7 @@ static ssize_t send_inverted(struct transport *transport, const struct iovec *pa
     return send(transport->fd, bytes, parts[0].iov_len, 0);
 }
 
-/* What file systems without sendfile answer. */
+/* Fails like a file system without sendfile. */
 static ssize_t refuse_file(struct transport *transport, int file, off_t position, size_t length)
 {
     (void)transport;
@@ -55,7 +55,8 @@ static int file_with_pattern(uint8_t *bytes)
     return file;
 }
 
-/* Sends [100, end of the file) in as many calls as it takes, and then what lies after it. */
+/* Sends from offset 100 to the end of the file in as many calls as needed, then tries to send beyond the
+ * end. */
 static void send_range(struct transport *transport, int peer, int file, uint8_t *received)
 {
     uint8_t scratch[SCRATCH_BYTES];

@@ -15,7 +15,7 @@
 struct lane_state {
     _Atomic unsigned inside;
     _Atomic unsigned overlaps;
-    unsigned order[JOBS]; /* written by one job of the lane at a time */
+    unsigned order[JOBS]; /* written by one job of the ordering key at a time */
     unsigned count;
 };
 
@@ -104,7 +104,7 @@ static void open_gate(struct gate *gate)
     pthread_mutex_unlock(&gate->lock);
 }
 
-/* Would hang if the threads did not work side by side, or if a busy lane held up others. */
+/* Would hang if the threads did not run concurrently, or if a busy ordering key blocked other jobs. */
 static void jobs_without_a_lane_run_side_by_side_past_a_busy_lane(void **state)
 {
     struct gate gate = {PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER, 0, false};
@@ -120,7 +120,7 @@ static void jobs_without_a_lane_run_side_by_side_past_a_busy_lane(void **state)
     assert_int_equal(workers_new("test", 3, &workers), PST_OK);
     for (unsigned i = 0; i < 5; i++)
         workers_submit(workers, &jobs[i].job);
-    wait_for_inside(&gate, 3); /* the first of the lane and both without */
+    wait_for_inside(&gate, 3); /* the key's first job and both jobs without a key */
     assert_int_equal(workers_backlog(workers), 5);
     open_gate(&gate);
     workers_drain(workers);
@@ -136,7 +136,7 @@ static long sleeps_so_far(void)
     return usage.ru_nvcsw;
 }
 
-/* Each would go to sleep again, for nothing. */
+/* A thread woken needlessly would only go back to sleep. */
 static void the_end_of_a_job_in_a_lane_wakes_no_idle_threads(void **state)
 {
     struct gate gate = {PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER, 0, true};
@@ -176,7 +176,7 @@ static void threads_are_added_and_put_to_rest_while_jobs_run(void **state)
     open_gate(&gate);
     workers_drain(workers);
     assert_int_equal(ran, JOBS);
-    for (unsigned i = 0; i < JOBS; i++) /* whoever is woken, one who works takes the job */
+    for (unsigned i = 0; i < JOBS; i++) /* an active thread must take the job, whichever thread wakes */
         workers_submit(workers, &jobs[i].job);
     workers_drain(workers);
     assert_int_equal(ran, 2 * JOBS);

@@ -1,4 +1,4 @@
-/* What stands between quotes is valid UTF-8 and valid JSON, whatever the bytes. */
+/* Escaped strings are valid UTF-8 and valid JSON for any input bytes. */
 #include "common/text/json_escape.h"
 
 #include <setjmp.h>

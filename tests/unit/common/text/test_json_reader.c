@@ -1,4 +1,4 @@
-/* JSON is read where it stands, and what is none is refused with the reason. */
+/* JSON is parsed in place, and invalid input is rejected with a reason. */
 #include "common/base64.h"
 #include "common/text/json_reader.h"
 

@@ -1,4 +1,4 @@
-/* JSON as handlers write it: commas come by themselves, and names of any text do no harm. */
+/* The JSON writer inserts commas automatically, and escapes arbitrary field names. */
 #include "common/text/json_writer.h"
 
 #include <math.h>

@@ -1,4 +1,4 @@
-/* Prometheus refuses a whole answer for one wrong byte: labels and numbers of any kind. */
+/* Prometheus rejects a whole scrape for one invalid byte, so any label and number must be written validly. */
 #include "common/text/prometheus.h"
 
 #include <setjmp.h>
@@ -17,10 +17,10 @@ static void any_text_can_be_a_label(void **state)
         {"a\"b\\c\nd", "a\\\"b\\\\c\\nd"},
         {"\xc3\xa4\xe2\x82\xac\xf0\x9f\x98\x80", "\xc3\xa4\xe2\x82\xac\xf0\x9f\x98\x80"},
         {"a\xff", "a\\\\xff"},
-        {"\xc3", "\\\\xc3"},                                  /* cut off */
-        {"\xc0\xaf", "\\\\xc0\\\\xaf"},                       /* longer than it has to be */
-        {"\xed\xa0\x80", "\\\\xed\\\\xa0\\\\x80"},            /* half a pair of UTF-16 */
-        {"\xf4\x90\x80\x80", "\\\\xf4\\\\x90\\\\x80\\\\x80"}, /* above the last character */
+        {"\xc3", "\\\\xc3"},                                  /* truncated */
+        {"\xc0\xaf", "\\\\xc0\\\\xaf"},                       /* overlong */
+        {"\xed\xa0\x80", "\\\\xed\\\\xa0\\\\x80"},            /* a surrogate */
+        {"\xf4\x90\x80\x80", "\\\\xf4\\\\x90\\\\x80\\\\x80"}, /* above U+10FFFF */
     };
 
     (void)state;

@@ -10,7 +10,7 @@
 static const char *const topics[] = {"a",  "b",   "foo", "foobar", "foo-1", "A", "FOOx", "a.b",
                                      "aa", "aab", "a-b", "1",      "-",     "_", "."};
 
-/* Answers of RE2/J 1.8, which Kafka 4.3.1 uses. */
+/* Expected results from RE2/J 1.8, which Kafka 4.3.1 uses. */
 static const struct {
     const char *pattern;
     const char *matches; /* the topics it matches; NULL: the pattern is refused */
@@ -160,8 +160,7 @@ static void patterns_mean_what_they_mean_to_kafka(void **state)
     }
 }
 
-/* Each took a backtracking matcher longer than anybody waits, or the automaton more states than it may have.
- */
+/* Each pattern takes a backtracking matcher far too long, or exceeds the DFA's state limit. */
 static void bombs_end(void **state)
 {
     static const char *const bombs[] = {
