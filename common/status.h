@@ -13,17 +13,17 @@
     X(PST_OK, "ok")                                                                                          \
     X(PST_AGAIN, "would block, try again later")                                                             \
     X(PST_EOF, "end of stream")                                                                              \
-    X(PST_FULL, "no room left within a bound")                                                               \
+    X(PST_FULL, "size or count limit reached")                                                               \
     X(PST_NOMEM, "out of memory or file descriptors")                                                        \
     X(PST_IO, "input/output error")                                                                          \
     X(PST_NOSPACE, "no space left on device")                                                                \
-    X(PST_CORRUPT, "stored or received bytes fail their check")                                              \
+    X(PST_CORRUPT, "stored or received data is corrupt")                                                     \
     X(PST_TRUNCATED, "input ends in the middle of a value")                                                  \
     X(PST_INVALID, "invalid value")                                                                          \
     X(PST_UNSUPPORTED, "not supported")                                                                      \
     X(PST_NOT_FOUND, "not found")                                                                            \
-    X(PST_EXISTS, "exists already")                                                                          \
-    X(PST_BUSY, "in use by somebody else")                                                                   \
+    X(PST_EXISTS, "already exists")                                                                          \
+    X(PST_BUSY, "already in use")                                                                            \
     X(PST_OFFLINE, "storage is offline after an input/output error")                                         \
     X(PST_OUT_OF_RANGE, "offset out of range")                                                               \
     X(PST_CLOSED, "closed")                                                                                  \

@@ -34,7 +34,7 @@ const char *kafka_error_text(int16_t code)
 {
     const struct error *error = find_error(code);
 
-    return error == NULL ? "an error code this build does not know" : error->text;
+    return error == NULL ? "unknown error code" : error->text;
 }
 
 bool kafka_error_is_retriable(int16_t code)

@@ -336,9 +336,9 @@ static void check_types(const struct message *message)
                 fail(field->line, "field '%s': unknown type '%s'", field->name, field->type);
             for (int k = 0; k < i; k++) {
                 if (strcmp(type->fields[k].name, field->name) == 0)
-                    fail(field->line, "field '%s' is there twice", field->name);
+                    fail(field->line, "field '%s' is defined twice", field->name);
                 if (field->tag >= 0 && type->fields[k].tag == field->tag)
-                    fail(field->line, "tag %d is there twice", field->tag);
+                    fail(field->line, "tag %d is defined twice", field->tag);
             }
         }
     }

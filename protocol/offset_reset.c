@@ -26,7 +26,7 @@ const char *offset_reset_target(enum offset_reset reset, int64_t value, struct c
         break;
     case RESET_SHIFT:
         if (offsets.committed < 0)
-            return "nothing is committed that could be shifted; reset this partition to an offset instead";
+            return "there is no committed offset to shift; reset this partition to an offset instead";
         if (__builtin_add_overflow(offsets.committed, value, &target))
             target = offsets.end;
         break;

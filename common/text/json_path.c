@@ -37,7 +37,7 @@ static const char *parse_bracket_step(struct str *text, struct json_path_step *s
         if (memchr(step->name.at, '\\', step->name.length) != NULL)
             return "escapes in names are not supported; write the characters themselves";
         if (!take_path_prefix(text, quote))
-            return "a quoted name does not end";
+            return "a quoted name has no closing quote";
     } else if (!take_path_prefix(text, "*") &&
                (!str_parse_i64(take_path_until(text, "]"), &step->index) || step->index < 0)) {
         return UNSUPPORTED_STEP;
@@ -173,7 +173,7 @@ static void skip_json_container(struct json_reader *reader)
             depth--;
     } while (depth > 0 && reader->at < reader->end);
     if (depth > 0)
-        json_fail(reader, "an object or an array does not end");
+        json_fail(reader, "unterminated object or array");
 }
 
 /* Returns the states of an object's field (given a name) or of an array element (given an index). */

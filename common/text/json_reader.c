@@ -35,7 +35,7 @@ static bool take_token(struct json_reader *reader, char c, const char *problem)
 bool json_enter(struct json_reader *reader, char open)
 {
     reader->after_open = true;
-    return take_token(reader, open, open == '{' ? "expected an object" : "expected a list");
+    return take_token(reader, open, open == '{' ? "expected an object" : "expected an array");
 }
 
 bool json_more(struct json_reader *reader, char close)
@@ -46,7 +46,7 @@ bool json_more(struct json_reader *reader, char close)
     if (reader->problem != NULL)
         return false;
     if (peek(reader) != close)
-        return first || take_token(reader, ',', "expected a comma, or the end of the object or list");
+        return first || take_token(reader, ',', "expected a comma, or the end of the object or array");
     reader->at++;
     return false;
 }
@@ -56,7 +56,7 @@ bool json_name(struct json_reader *reader, struct str *ret)
     if (!json_text(reader, ret))
         return false;
     return ret->at != NULL ? take_token(reader, ':', "expected a colon")
-                           : json_fail(reader, "expected a name");
+                           : json_fail(reader, "expected a field name");
 }
 
 /* Reads a UTF-16 code unit of four hexadecimal digits. */
@@ -86,11 +86,11 @@ static bool read_character(struct json_reader *reader, char **to)
         if (!read_unit(reader, &low))
             return false;
         if (low < 0xdc00 || low > 0xdfff)
-            return json_fail(reader, "half of a surrogate pair is no character");
+            return json_fail(reader, "unpaired surrogate in a \\u escape");
         c = 0x10000 + ((c - 0xd800) << 10) + (low - 0xdc00);
     }
     if (c >= 0xd800 && c < 0xe000)
-        return json_fail(reader, "half of a surrogate pair is no character");
+        return json_fail(reader, "unpaired surrogate in a \\u escape");
     if (c < 0x80) {
         *(*to)++ = (char)c;
         return true;
@@ -110,14 +110,14 @@ static bool read_escape(struct json_reader *reader, char **to)
     const char *found;
 
     if (reader->at == reader->end)
-        return json_fail(reader, "the text does not end");
+        return json_fail(reader, "unexpected end of input in a string");
     if (*reader->at == 'u') {
         reader->at++;
         return read_character(reader, to);
     }
     found = memchr(names, *reader->at++, sizeof names - 1);
     if (found == NULL)
-        return json_fail(reader, "no such escape after the backslash");
+        return json_fail(reader, "invalid escape after a backslash");
     *(*to)++ = bytes[found - names];
     return true;
 }
@@ -137,7 +137,7 @@ bool json_text(struct json_reader *reader, struct str *ret)
     *ret = str_null();
     if (json_take_null(reader))
         return true;
-    if (!take_token(reader, '"', "expected a text"))
+    if (!take_token(reader, '"', "expected a string"))
         return false;
     start = to = reader->at;
     while (reader->at < reader->end && *reader->at != '"') {
@@ -150,7 +150,7 @@ bool json_text(struct json_reader *reader, struct str *ret)
             return false;
     }
     if (reader->at == reader->end)
-        return json_fail(reader, "the text does not end");
+        return json_fail(reader, "unexpected end of input in a string");
     reader->at++;
     *ret = str_of_bytes(start, (size_t)(to - start));
     return true;
@@ -197,12 +197,12 @@ bool json_skip(struct json_reader *reader)
     if (peek(reader) == '"')
         return json_text(reader, &text);
     return read_json_word(reader).length > 0 ||
-           json_fail(reader, "expected a text, a number, true, false or null");
+           json_fail(reader, "expected a string, a number, true, false or null");
 }
 
 bool json_end(struct json_reader *reader)
 {
     if (reader->problem == NULL && (peek(reader) != '\0' || reader->at < reader->end))
-        json_fail(reader, "something follows the object");
+        json_fail(reader, "unexpected data follows the document");
     return reader->problem == NULL;
 }

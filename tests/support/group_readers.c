@@ -251,7 +251,7 @@ void readers_settle(struct reader *members, size_t count)
         if (!changed)
             return;
     }
-    BUG_ON("the group never comes to rest");
+    BUG_ON("the group never stabilizes");
 }
 
 const char *reader_owns(const struct reader *member)

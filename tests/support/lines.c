@@ -36,7 +36,7 @@ static int nibble(char c)
         return c - '0';
     if (c >= 'a' && c <= 'f')
         return c - 'a' + 10;
-    fprintf(stderr, "'%c' is no hex digit\n", c);
+    fprintf(stderr, "'%c' is not a hex digit\n", c);
     exit(1);
 }
 

@@ -146,7 +146,7 @@ static void find_request(const struct link *link, struct proxy_frame *frame)
             return;
         }
     }
-    errx(1, "an answer to correlation id %d, which was not asked", frame->correlation_id);
+    errx(1, "a response with correlation id %d matches no request", frame->correlation_id);
 }
 
 /* Forwards one frame. Returns false if the connections were reset. */

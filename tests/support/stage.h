@@ -94,7 +94,7 @@ int64_t now_ms(void);
         int64_t until_ms_ = now_ms() + STAGE_WAIT_MS;                                                        \
         while (!(condition)) {                                                                               \
             if (now_ms() > until_ms_)                                                                        \
-                fail_msg("waited in vain for: %s", #condition);                                              \
+                fail_msg("timed out waiting for: %s", #condition);                                           \
             pause_briefly();                                                                                 \
         }                                                                                                    \
     } while (0)

@@ -174,7 +174,8 @@ static void what_is_compressed_inflates_and_no_cut_piece_of_it(void **state)
                 continue; /* a header without a complete length is a valid empty stream */
             if (inflate_cut(codec, packed.at, packed.length - cut) == PST_OK ||
                 inflate_cut(codec, packed.at, cut) == PST_OK)
-                fail_msg("%s inflates although cut at %zu of %zu", compress_name(codec), cut, packed.length);
+                fail_msg("%s decompresses although truncated at %zu of %zu", compress_name(codec), cut,
+                         packed.length);
         }
         buf_free(&packed);
         buf_free(&out);

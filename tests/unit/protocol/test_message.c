@@ -141,7 +141,7 @@ static void check_truncations(const struct vector *v)
         memcpy(exact, v->bytes, length);
         decode(v, exact, length, arena, &status, &left);
         if (status == PST_OK)
-            fail_msg("%s v%d cut to %zu of %zu bytes decodes", v->name, v->version, length, v->length);
+            fail_msg("%s v%d truncated to %zu of %zu bytes decodes", v->name, v->version, length, v->length);
         arena_clear(arena);
         free(exact);
     }

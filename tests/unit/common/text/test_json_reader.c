@@ -99,7 +99,7 @@ static void what_is_no_text_is_refused(void **state)
         memcpy(line, texts[i], strlen(texts[i]));
         json_text(&reader, &text);
         if (json_end(&reader) || reader.problem == NULL || json_more(&reader, '}'))
-            fail_msg("%s was taken for a text", texts[i]);
+            fail_msg("%s was accepted as a string", texts[i]);
     }
 }
 
@@ -133,7 +133,7 @@ static void what_is_no_base64_is_refused(void **state)
 
         memcpy(text, texts[i], strlen(texts[i]));
         if (base64_decode(text, strlen(texts[i]), &decoded))
-            fail_msg("%s was taken for base64", texts[i]);
+            fail_msg("%s was accepted as base64", texts[i]);
     }
 }
 
