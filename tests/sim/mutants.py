@@ -28,9 +28,9 @@ REPLICATION_MISTAKES = {
         "follower->proposed_epoch = follower->broker_epoch;", "follower->proposed_epoch = -1;"),
     "old metadata takes back a proposal": (
         "begins || assigned->partition_epoch > replication->partition_epoch", "true"),
-    "a follower truncates by the leader's epoch end only": ("return ours->epoch >= 0 && ours->end_offset < cut ? ours->end_offset : cut;", "return cut;"),
+    "a follower truncates by the leader's epoch end only": ("return ours->epoch >= 0 && ours->end_offset <", "return false && ours->end_offset <"),
     "a follower truncates by its own end only": (
-        "cut = leaders->end_offset < end_offset ? leaders->end_offset : end_offset", "cut = end_offset"),
+        "= leaders->end_offset < end_offset ? leaders->end_offset : end_offset", "= end_offset"),
     "a follower's high watermark exceeds its log end": (
         "high_watermark < end_offset ? high_watermark : end_offset", "high_watermark"),
     "a rejection for an old epoch counts as not applied": (
@@ -38,7 +38,7 @@ REPLICATION_MISTAKES = {
         "case KAFKA_NEW_LEADER_ELECTED: for (int32_t i = 0; i < replication->follower_count; i++) replication->followers[i].proposed = false;"
         "replication->isr_state = ISR_COMMITTED;"),
     "a fetch under another leader epoch counts": ("if (error != KAFKA_NONE)\n        return error;\n    if (follower == NULL)", "if (follower == NULL)"),
-    "responses for another fetch offset are accepted": ("||\n        answer->offset != end_offset)", ")"),
+    "responses for another fetch offset are accepted": ("->offset != end_offset)", "->offset != end_offset && false)"),
     "a longer log of the same epoch does not diverge": ("|| log->last.end_offset < fetch->offset", ""),
     "a response to an earlier proposal is accepted": ("||\n        proposal->change != replication->isr_change)", ")"),
     "lagging followers never leave the ISR": ("if (lag)", "if (false)"),
