@@ -19,16 +19,20 @@ static int by_use(const void *a, const void *b)
 
 /* ---- one log ---- */
 
-/* Closes the files of unreferenced segments that end at or below `durable_end` and were not used after
+/* Closes the files of unreferenced segments that are durable and were not used after
  * `used_until`. Most logs have only a few open; any beyond CLOSED_AT_ONCE wait for the next pass. */
-static unsigned close_durable(struct log *log, int64_t durable_end, uint64_t used_until)
+static unsigned close_durable(struct log *log, struct end_sample synced, uint64_t used_until)
 {
     int fds[CLOSED_AT_ONCE][SEGMENT_OPEN_FILES];
     /* If the lock is taken, the active segment is in use. */
     bool active_too = pthread_mutex_trylock(&log->append_lock) == 0;
     unsigned count = 0;
+    int64_t durable_end;
 
     pthread_mutex_lock(&log->state_lock);
+    durable_end = log->recovery_point;
+    if (synced.cuts == log->cuts && synced.end > durable_end)
+        durable_end = synced.end;
     for (unsigned i = 0; i < log->segment_count && count < CLOSED_AT_ONCE; i++) {
         struct segment *segment = log->segments[i];
         bool active = i + 1 == log->segment_count;
@@ -46,6 +50,16 @@ static unsigned close_durable(struct log *log, int64_t durable_end, uint64_t use
     if (active_too)
         pthread_mutex_unlock(&log->append_lock);
     return count;
+}
+
+static struct end_sample sample_end(struct log *log)
+{
+    struct end_sample sample;
+
+    pthread_mutex_lock(&log->state_lock);
+    sample = (struct end_sample){.end = log->end_offset, .cuts = log->cuts};
+    pthread_mutex_unlock(&log->state_lock);
+    return sample;
 }
 
 static bool has_unused_file(struct log *log, uint64_t used_until)
@@ -80,9 +94,7 @@ static void close_durable_ones(struct files_pass *pass)
 {
     for (size_t i = 0; i < pass->count && pass->surplus > 0; i++) {
         const struct manager_log *entry = pass->entries[i];
-        int64_t flushed = log_offsets(entry->log).recovery_point;
-        unsigned closed = close_durable(
-            entry->log, flushed > entry->durable_end ? flushed : entry->durable_end, pass->used_until);
+        unsigned closed = close_durable(entry->log, entry->synced, pass->used_until);
 
         pass->surplus -= closed < pass->surplus ? closed : pass->surplus;
     }
@@ -94,7 +106,7 @@ static void make_durable(const struct files_pass *pass)
     unsigned flushed = 0;
 
     for (size_t i = 0; i < pass->count; i++)
-        pass->entries[i]->unsynced_end = log_offsets(pass->entries[i]->log).end;
+        pass->entries[i]->syncing = sample_end(pass->entries[i]->log);
     for (unsigned d = 0; d < pass->manager->dir_count; d++) {
         bool synced = log_manager_sync_dir(pass->manager, &pass->manager->dirs[d]);
 
@@ -104,9 +116,9 @@ static void make_durable(const struct files_pass *pass)
             if (entry->dir != d)
                 continue;
             if (synced)
-                entry->durable_end = entry->unsynced_end;
+                entry->synced = entry->syncing;
             else if (flushed < FLUSHED_AT_ONCE &&
-                     log_offsets(entry->log).recovery_point < entry->unsynced_end &&
+                     log_offsets(entry->log).recovery_point < entry->syncing.end &&
                      has_unused_file(entry->log, pass->used_until))
                 flushed += log_flush(entry->log) == PST_OK;
         }

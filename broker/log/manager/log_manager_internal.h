@@ -37,6 +37,12 @@ struct manager_dir {
     bool syncs_singly; /* syncfs cannot be trusted here; files_bound's mutex, except at shutdown */
 };
 
+/* A log's end offset at one moment.  It says nothing about records appended after a later truncation. */
+struct end_sample {
+    int64_t end;
+    unsigned cuts; /* the log's count of truncations at that moment */
+};
+
 struct manager_log {
     struct log *log;
     bool aside; /* switching directories, so jobs must skip it; mutex */
@@ -50,11 +56,11 @@ struct manager_log {
     /* Index of the move's destination, whose checkpoints also list the log, or -1. Written under
      * mutex. */
     _Atomic int copied_to;
-    _Atomic int64_t start_there; /* the destination's checkpoint has at least this log start */
-    int64_t durable_end;         /* synced below, even if the recovery point is lower; files_bound's mutex */
-    int64_t unsynced_end;        /* becomes durable_end when the running sync ends; same mutex */
-    _Atomic bool future_told;    /* the cleaner has warned of timestamps in the future */
-    bool uncleanable;            /* compaction failed, and a retry would too; mutex */
+    _Atomic int64_t start_there;    /* the destination's checkpoint has at least this log start */
+    struct end_sample synced;       /* durable even if the recovery point is lower; files_bound's mutex */
+    struct end_sample syncing;      /* becomes `synced` when the running sync ends; same mutex */
+    _Atomic bool future_told;       /* the cleaner has warned of timestamps in the future */
+    bool uncleanable;               /* compaction failed, and a retry would too; mutex */
     _Atomic int64_t dirty_since_ms; /* monotonic time since which it needs compaction; 0: it does not */
 };
 

@@ -119,11 +119,44 @@ static void after_an_error_each_file_is_synced_before_it_is_closed(void **state)
     }
 }
 
+static void read_all_but_the_first(struct log_fixture *fixture, struct log_manager *manager)
+{
+    for (int32_t i = 1; i < PARTITIONS; i++) {
+        fixture->log = log_manager_find(manager, TOPIC, i);
+        assert_int_equal(log_fixture_read_all(fixture), 3);
+    }
+    fixture->log = NULL;
+}
+
+/* A flush skips closed files, so a file must not be closed with records that were never synced. */
+static void records_appended_after_a_truncation_are_synced_before_their_file_is_closed(void **state)
+{
+    struct log_fixture fixture;
+    struct log_manager *manager = begin(&fixture);
+    struct log *first = log_manager_find(manager, TOPIC, 0);
+
+    (void)state;
+    for (int32_t i = 0; i < PARTITIONS; i++)
+        append(&fixture, manager, i);
+    read_all_but_the_first(&fixture, manager);
+    read_all_but_the_first(&fixture, manager);
+    assert_int_equal(log_truncate(first, 0), PST_OK);
+    append(&fixture, manager, 0);
+    sync_calls = 0;
+    failing.fdatasync_calls = 0;
+    read_all_but_the_first(&fixture, manager);
+    read_all_but_the_first(&fixture, manager);
+    assert_int_equal(log_flush(first), PST_OK);
+    assert_true(sync_calls + failing.fdatasync_calls > 0);
+    end(&fixture, manager, 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(many_writers_share_a_sync),
         cmocka_unit_test(after_an_error_each_file_is_synced_before_it_is_closed),
+        cmocka_unit_test(records_appended_after_a_truncation_are_synced_before_their_file_is_closed),
     };
 
     if (access("/dev/shm", W_OK) == 0) /* thousands of syncs */
