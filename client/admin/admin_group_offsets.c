@@ -178,6 +178,8 @@ pst_err_t pst_alter_group_offsets(struct pst_client *client, const char *group_i
 
     if (code != PST_ERR_NONE)
         return code;
+    if (commits == NULL && count > 0)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "commits must be given");
     for (size_t i = 0; i < count; i++)
         if (commits[i].topic == NULL || commits[i].partition < 0 || commits[i].offset < 0)
             return error_set(error, PST_ERR_INVALID_ARGUMENT,
@@ -267,6 +269,8 @@ pst_err_t pst_delete_group_offsets(struct pst_client *client, const char *group_
 
     if (code != PST_ERR_NONE)
         return code;
+    if (removals == NULL && count > 0)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "removals must be given");
     for (size_t i = 0; i < count; i++)
         if (removals[i].topic == NULL || removals[i].partition < 0)
             return error_set(error, PST_ERR_INVALID_ARGUMENT, "removal %zu has an invalid topic or partition",

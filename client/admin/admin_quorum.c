@@ -77,11 +77,13 @@ pst_err_t pst_describe_quorum(struct pst_client *client, int64_t timeout_ms, con
                         .version_max = message_version_max(&describe_quorum_request_schema),
                         .request_schema = &describe_quorum_request_schema,
                         .request = &request,
-                        .response_schema = &describe_quorum_response_schema,
-                        .deadline_us = call_deadline_us(client, timeout_ms)};
+                        .response_schema = &describe_quorum_response_schema};
     struct reply reply;
     pst_err_t code;
 
+    if (client == NULL || ret == NULL)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "client and ret must be given");
+    call.deadline_us = call_deadline_us(client, timeout_ms);
     message_init(&describe_quorum_request_schema, &request);
     request.topics = &topic;
     request.topics_count = 1;

@@ -95,11 +95,13 @@ pst_err_t pst_list_reassignments(struct pst_client *client, int64_t timeout_ms,
                         .version_max = message_version_max(&list_partition_reassignments_request_schema),
                         .request_schema = &list_partition_reassignments_request_schema,
                         .request = &request,
-                        .response_schema = &list_partition_reassignments_response_schema,
-                        .deadline_us = call_deadline_us(client, timeout_ms)};
+                        .response_schema = &list_partition_reassignments_response_schema};
     struct reply reply;
     pst_err_t code;
 
+    if (client == NULL || ret == NULL)
+        return error_set(error, PST_ERR_INVALID_ARGUMENT, "client and ret must be given");
+    call.deadline_us = call_deadline_us(client, timeout_ms);
     message_init(&list_partition_reassignments_request_schema, &request);
     code = call_send(client, &call, &reply, error);
     if (code != PST_ERR_NONE)

@@ -17,9 +17,11 @@
 
 #include "msg/envelope.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 static const struct api_versions_response_api_version apis[] = {{API_API_VERSIONS, 0, 4},
                                                                 {API_ENVELOPE, 0, 0}};
@@ -104,7 +106,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     set_envelope(response, error);
     talk = talk_open(listener_port(stage.listener));
     BUG_ON(!talk_send_frame(&talk, frame));
-    BUG_ON(poll(&(struct pollfd){.fd = talk.fd, .events = POLLIN}, 1, -1) != 1);
+    BUG_ON(TEMP_FAILURE_RETRY(poll(&(struct pollfd){.fd = talk.fd, .events = POLLIN}, 1, -1)) != 1);
     talk_take_responses(&talk);
     close(talk.fd);
     set_envelope(str_null(), KAFKA_NONE);

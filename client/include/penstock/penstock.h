@@ -904,6 +904,7 @@ struct pst_group_infos {
     size_t count;
 };
 
+/* timeout_ms applies to each group separately. */
 PST_PUBLIC pst_err_t pst_describe_groups(struct pst_client *client, const char *const *group_ids,
                                          size_t count, int64_t timeout_ms, const struct pst_group_infos **ret,
                                          struct pst_error *error);

@@ -38,6 +38,10 @@ static void zeroed_structs_are_rejected(void **state)
     REJECTED(pst_consumer_commit(consumer, &(struct pst_commit){0}, 1, ms, &error));
     REJECTED(pst_consumer_commit_async(consumer, &(struct pst_commit){0}, 1, NULL, NULL, &error));
     REJECTED(pst_consumer_committed(consumer, &(struct pst_partition_name){0}, 1, ms, &offsets, &error));
+    REJECTED(pst_alter_group_offsets(client, "g", NULL, 1, ms, &error));
+    REJECTED(pst_delete_group_offsets(client, "g", NULL, 1, ms, &error));
+    REJECTED(pst_describe_quorum(NULL, ms, NULL, &error));
+    REJECTED(pst_list_reassignments(client, ms, NULL, &error));
     REJECTED(pst_create_topics(client, &(struct pst_new_topic){0}, 1, false, ms, &error));
     REJECTED(pst_delete_topics(client, &(struct pst_topic_removal){0}, 1, ms, &error));
     REJECTED(pst_create_partitions(client, &(struct pst_more_partitions){0}, 1, false, ms, &error));
