@@ -14,7 +14,7 @@
 #define CONFLUENT_TIER                                                                                       \
     "Penstock cannot read or write Confluent's tiered storage. Copy the topics with MirrorMaker to a "       \
     "broker without this setting"
-#define ADVERTISED                       "advertised.listeners has the address for clients"
+#define ADVERTISED                       "use advertised.listeners instead"
 #define BROKER_LOGIN                     "Penstock authenticates to other nodes with PLAIN, SCRAM or a certificate"
 #define CONFLUENT                        "the setting belongs to Confluent's broker"
 #define CONTROLLERS                      "only Kafka's controllers use it"
@@ -68,11 +68,10 @@ enum pst_status kafka_key_report(const struct kafka_key *row, const char *key, s
     if (!kafka_key_refuses(row, value))
         return PST_OK; /* the value describes what Penstock does anyway */
     if (row->condition != KAFKA_KEY_ALWAYS) {
-        buf_printf(
-            messages, "warning: %s: %s has no effect: %s\n", where, key,
-            row->condition == KAFKA_KEY_WITH_TLS
-                ? "Penstock uses OpenSSL, and refuses this setting if a listener uses TLS"
-                : "listeners has the address, and Penstock refuses this setting unless listeners is set");
+        buf_printf(messages, "warning: %s: %s has no effect: %s\n", where, key,
+                   row->condition == KAFKA_KEY_WITH_TLS
+                       ? "Penstock uses OpenSSL, and refuses this setting if a listener uses TLS"
+                       : "use listeners instead; Penstock refuses this setting unless listeners is set");
         return PST_OK;
     }
     buf_printf(messages, "error: %s: ", where);

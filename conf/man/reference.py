@@ -106,7 +106,8 @@ def broker_options(build: str) -> Iterator[tuple[str, str]]:
         key, _, default = setting.partition("=")
         if not {"dynamic", "reloadable"} & set(facts):
             facts.append("needs a restart")
-        yield key, entry(key, description, code(default), list(map(labelled, facts)))
+        shown = "see above" if not default and "The default is" in description else code(default)
+        yield key, entry(key, description, shown, list(map(labelled, facts)))
 
 
 def topic_settings() -> Iterator[str]:

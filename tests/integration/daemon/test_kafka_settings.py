@@ -97,7 +97,7 @@ def obeyed_variables_are_known():
 def every_name_has_the_verdict_that_the_manual_gives():
     verdicts = verdicts_of_settings(KAFKA_4)
     obeyed = [key for key in KAFKA_4 if key not in verdicts]
-    parts = {"obeyed": "Penstock obeys %d of the %d broker settings of Kafka 4.3:\n\n%s\n"
+    parts = {"obeyed": "Penstock supports %d of the %d broker settings of Kafka 4.3:\n\n%s\n"
                        % (len(obeyed), len(KAFKA_4), ",\n".join("`%s`" % key for key in obeyed)),
              "kafka": table(verdicts),
              "others": table(verdicts_of_settings(OTHERS)),
