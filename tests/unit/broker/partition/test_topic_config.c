@@ -68,11 +68,22 @@ static void a_list_may_have_spaces_around_its_commas(void **state)
     assert_true(config.compact && config.delete_expired);
 }
 
+static void the_segment_jitter_reaches_the_log_config(void **state)
+{
+    static const struct setting none[] = {{NULL, NULL}};
+    static const struct setting jitter[] = {{"segment.jitter.ms", "5000"}, {NULL, NULL}};
+
+    (void)state;
+    assert_int_equal(resolve(none).segment_jitter_ms, 0);
+    assert_int_equal(resolve(jitter).segment_jitter_ms, 5000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_default_level_of_a_codec_is_kafkas),
         cmocka_unit_test(a_list_may_have_spaces_around_its_commas),
+        cmocka_unit_test(the_segment_jitter_reaches_the_log_config),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
