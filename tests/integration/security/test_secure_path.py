@@ -13,7 +13,7 @@ ROOT = os.path.realpath(tempfile.mkdtemp(prefix="penstock-root-", dir="/tmp" if 
 ETC, DATA, HOME = ROOT + "/etc/penstock", ROOT + "/var/lib/penstock", ROOT + "/home"
 CONFIG, ADMIN = ETC + "/penstock.properties", ETC + "/tls/admin.properties"
 SYSTEM_PYTHON = "/usr/bin/python3"  # it has the distribution's Kafka clients
-ENVIRONMENT = dict(os.environ, PATH=ROOT + "/usr/bin:" + os.environ["PATH"])
+ENVIRONMENT = dict(os.environ, PATH=ROOT + "/usr/bin:" + os.environ["PATH"], no_proxy="*")
 
 
 def read(path):
@@ -152,15 +152,18 @@ def a_user_connects_with_only_the_copied_directory():
     os.rename(ETC + "/tls", ETC + "/elsewhere")
     assert shell(block("from penstock")) == "from penstock\n"
     python, java = block("import KafkaProducer"), block("kafka-console-consumer.sh")
+    if has_program("kafka-console-consumer.sh"):
+        assert "for Java" in shell(java)
+    else:  # the same group must find the record that the block produces
+        script = java.split("kafka-console-consumer.sh")[0] + "penstock consume -G billing orders -e -F alice.properties"
+        assert shell(script) == "for Java\n"
     if has_python("kafka"):
         execute([SYSTEM_PYTHON, "-c", python], cwd=HOME + "/alice")
     else:
         shell("cd alice; echo from kafka-python | penstock produce -t orders -F alice.properties")
-    if has_program("kafka-console-consumer.sh"):
-        assert "from kafka-python" in shell(java)
     assert shell("cd alice; penstock topics list -F alice.kcat") == "orders\n"
     os.rename(ETC + "/elsewhere", ETC + "/tls")
-    assert orders() == ["from penstock", "from kafka-python"]
+    assert orders() == ["from penstock", "for Java", "from kafka-python"]
 
 
 def an_old_librdkafka_connects_with_a_certificate():
@@ -177,7 +180,9 @@ def an_old_librdkafka_connects_with_a_certificate():
 
 def prometheus_scrapes_with_its_own_user():
     shell(block("users add prometheus"))
-    config = block("scrape_configs")
+    check, config = block("curl -fsS"), block("scrape_configs")
+    if has_program("curl"):
+        assert "penstock_build_info" in shell(check)
     write(HOME + "/prometheus.yml", config)
     if has_program("promtool"):
         execute(["promtool", "check", "config", "prometheus.yml"])
